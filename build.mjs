@@ -31,6 +31,7 @@ const entries = [
   'nodeagent/simulated/main',
   'frameworks/main',
   'cluster/supervisor-main',
+  'cluster/dashboard/main',
   'cluster/machines/main',
   'cluster/pool/main',
   'cluster/releases/main',

@@ -44,24 +44,34 @@ export async function openSession(context: CommandContext, options: GlobalOption
   const { kubeconfig } = options;
   if (kubeconfig !== undefined && !existsSync(kubeconfig))
     throw new UsageError(`--kubeconfig: there is no file ${JSON.stringify(kubeconfig)}`);
-  const [{ connect }, { loadClusterConfig }, { Discovery }] = await Promise.all([
+  const { loadClusterConfig } = await import('../client/access/kubeconfig.ts');
+  const config = await loadClusterConfig(context.kubeconfigFiles, contextOf(options, context.env));
+  const namespace = options.namespace ?? config.namespace;
+  return sessionWith({ ...config, namespace }, context, cacheFile(context.env, config.server));
+}
+
+/** Without `discoveryFile`, the session asks the server what it has. */
+export async function sessionWith(
+  config: ClusterConfig,
+  context: Pick<CommandContext, 'io' | 'clock' | 'signal'>,
+  discoveryFile?: string,
+): Promise<Session> {
+  const [{ connect }, { Discovery }] = await Promise.all([
     import('../client/http-client.ts'),
-    import('../client/access/kubeconfig.ts'),
     import('./objects/discovery.ts'),
   ]);
-  const config = await loadClusterConfig(context.kubeconfigFiles, contextOf(options, context.env));
   const client = connect(config, {
     userAgent: `gantry/${clientVersion}`,
     onWarning: (text) => warn(context.io, text),
   });
-  const discovery = new Discovery(client, context.clock, cacheFile(context.env, config.server));
+  const discovery = new Discovery(client, context.clock, discoveryFile);
   return {
     client,
     discovery,
     server: config.server,
     cluster: addressOf(config),
     ...(config.context === undefined ? {} : { contextName: config.context }),
-    namespace: options.namespace ?? config.namespace,
+    namespace: config.namespace,
     async openStream(path) {
       const { openStream } = await import('../client/transport/open-stream.ts');
       const { clock, signal } = context;

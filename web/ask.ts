@@ -1,13 +1,19 @@
 /** What the pages ask their server, with the key. */
-import type { Status } from '../api/meta/api-error.ts';
-import { currentKey } from './key.ts';
+import { answerTo, Refusal } from './answer.ts';
+import { currentKey, hasLogin } from './login/key.ts';
+import { renewLogin } from './login/provider.ts';
 
-/** Throws an Error with the server's message. An answer that has not changed is one, too. */
+/** Throws an Error with the server's message. A login that is over is renewed on the way, where it can be. */
 export async function ask(path: string, request: RequestInit = {}): Promise<Response> {
-  const headers = { ...(request.headers as Record<string, string>), authorization: `Bearer ${currentKey()}` };
-  const answer = await fetch(path, { ...request, headers });
-  if (!answer.ok && answer.status !== 304) throw new Error(((await answer.json()) as Status).message);
-  return answer;
+  const key = currentKey();
+  try {
+    return await answerTo(path, request, key);
+  } catch (error) {
+    if (!hasLogin || !(error instanceof Refusal && error.isUnauthorized)) throw error;
+    await renewLogin(key);
+    if (currentKey() === '') throw error;
+    return answerTo(path, request, currentKey());
+  }
 }
 
 /** Hands each part of the answer to `take`, as it comes. */

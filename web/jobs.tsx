@@ -6,11 +6,10 @@ import type { ObjectList } from '../api/meta/object-meta.ts';
 import { addressOf } from './address.ts';
 import { JobBar } from './bars.tsx';
 import { connection } from './framework-page.tsx';
+import { useNamespace } from './namespace.ts';
 import { Listed, Table } from './parts.tsx';
 import { type Polled, usePolledList } from './polled.ts';
 import { Waiting } from './waiting.tsx';
-
-const api = '/apis/gantry.dev/v1';
 
 /** What the rows show. */
 const jobs = {
@@ -27,19 +26,30 @@ const frameworks = { properties: ['spec', 'roles', 'status', 'tasks', 'connected
 
 export function Jobs() {
   const [wanted, setWanted] = useState('');
+  const [namespace, choose] = useNamespace();
+  const api = `/apis/gantry.dev/v1${namespace && `/namespaces/${encodeURIComponent(namespace)}`}`;
   const isWanted = ({ metadata }: { metadata: { name: string; namespace?: string } }): boolean =>
     `${metadata.namespace}/${metadata.name}`.includes(wanted);
   // A search is among all there are.
   const query: Record<string, string> = wanted === '' ? {} : { limit: '0' };
   return (
     <>
-      <input
-        type="search"
-        placeholder="namespace or name"
-        aria-label="Only names with"
-        onInput={({ currentTarget }) => setWanted(currentTarget.value)}
-      />
-      <Waiting />
+      <p class="choices narrowing">
+        <input
+          type="search"
+          placeholder="namespace or name"
+          aria-label="Only names with"
+          onInput={({ currentTarget }) => setWanted(currentTarget.value)}
+        />
+        <label for="namespace">Namespace</label>
+        <input
+          id="namespace"
+          placeholder="all"
+          defaultValue={namespace}
+          onChange={({ currentTarget }) => choose(currentTarget.value.trim())}
+        />
+      </p>
+      <Waiting api={api} />
       <h2>Jobs</h2>
       <Listed of={usePolledList<Job>(`${api}/jobs`, query, jobs)}>
         {(items) => (

@@ -1,10 +1,13 @@
-/** The dashboard: what `gantry dashboard` shows in a browser. It reads the API; what its buttons do, commands of `gantry` do. */
+/** The dashboard: what `gantry dashboard` and an API server's `/ui` show in a browser. It reads the API; what its buttons do, commands of `gantry` do. */
 import { render } from 'preact';
 import { addressOf, useAddress } from './address.ts';
 import { ClusterPage } from './cluster-page.tsx';
 import { FrameworkPage } from './framework-page.tsx';
 import { JobPage } from './job-page.tsx';
 import { Jobs } from './jobs.tsx';
+import { hasLogin } from './login/key.ts';
+import { LoggedIn, User } from './login/login.tsx';
+import { finishLogin } from './login/provider.ts';
 import { NodePage } from './nodes/node-page.tsx';
 import { Nodes } from './nodes/nodes.tsx';
 import { QueuePage } from './queue-page.tsx';
@@ -28,6 +31,7 @@ function Dashboard() {
             </a>
           ),
         )}
+        {hasLogin && <User />}
       </nav>
       <main>
         <Page address={address} />
@@ -49,4 +53,12 @@ function Page({ address: [page, first, second] }: { address: string[] }) {
   return <Jobs />;
 }
 
-render(<Dashboard />, document.body);
+if (hasLogin) {
+  const problem = await finishLogin().catch(({ message }: Error) => message);
+  render(
+    <LoggedIn problem={problem ?? undefined}>
+      <Dashboard />
+    </LoggedIn>,
+    document.body,
+  );
+} else render(<Dashboard />, document.body);

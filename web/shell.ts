@@ -5,7 +5,7 @@
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { channel } from '../api/meta/streams/stream-channels.ts';
-import { currentKey } from './key.ts';
+import { currentKey } from './login/key.ts';
 
 const [, namespace = '', task = '', container = ''] = location.hash.split('/');
 const terminal = new Terminal({ screenReaderMode: true, fontSize: 14 });

@@ -4,9 +4,10 @@ import { byReason } from './figures.ts';
 import { Listed, Table, TaskName, taskProperties } from './parts.tsx';
 import { usePolledList } from './polled.ts';
 
-export function Waiting() {
+/** `api`: the path below which `tasks` are. */
+export function Waiting({ api }: { api: string }) {
   const waiting = usePolledList<Task>(
-    '/apis/gantry.dev/v1/tasks',
+    `${api}/tasks`,
     { fieldSelector: 'status.phase=Pending' },
     { properties: taskProperties },
   );

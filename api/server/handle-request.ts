@@ -16,6 +16,7 @@ import { actingUser } from './access/impersonate.ts';
 import { type TokenIssuers, withIssued } from './access/issuers/token-issuers.ts';
 import { answerReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
 import { passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
+import { isDashboardPath, passToDashboard } from './aggregation/pass-to-dashboard.ts';
 import { requireServable } from './answers/negotiate.ts';
 import { statusAnswer } from './answers/status-answer.ts';
 import { asksForText, inTextForm } from './answers/text-form.ts';
@@ -51,6 +52,7 @@ export interface Pipeline {
   limits: Pick<InFlightLimits, 'run'>;
   healthChecks: readonly HealthCheck[];
   audit: AuditLog | undefined;
+  dashboardSocket: string | undefined;
   version: object;
 }
 
@@ -89,6 +91,7 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
 
 async function answer(pipeline: Pipeline, request: ApiRequest, progress: Progress): Promise<ApiResponse> {
   const { rawPath, query } = splitUrl(request.url);
+  if (isDashboardPath(rawPath)) return passToDashboard(request, pipeline.dashboardSocket);
   const asked = parseRequestPath(rawPath);
   const path = asked.type === 'resource' && asked.isWatch ? watchedCollection(asked, query) : asked;
   progress.path = path;

@@ -46,6 +46,7 @@ interface Flags extends OidcFlags {
   auditLog?: string;
   auditLogMaxsize: string;
   auditLogMaxbackup: string;
+  dashboardSocket?: string;
   serviceCidr: string;
   maxStreams: string;
   maxStreamIdle: string;
@@ -89,6 +90,7 @@ const flags = new Command('gantry-apiserver')
   .option('--audit-log <file>', 'where to write who changed what')
   .option('--audit-log-maxsize <MiB>', 'size at which the audit log is put aside', '16')
   .option('--audit-log-maxbackup <n>', 'audit logs kept beside the one that is written', '3')
+  .option('--dashboard-socket <file>', 'where cluster/dashboard/main listens: it answers /ui')
   .option(
     '--service-cidr <range>',
     'addresses of services are allotted from it; with a comma, a range of each IP family: 10.96.0.0/16,fd96::/112',
@@ -127,6 +129,7 @@ async function main(): Promise<void> {
       flags.tokenFile ? { tokens: await loadTokenTable(flags.tokenFile) } : {},
     ),
     issuers,
+    dashboardSocket: flags.dashboardSocket,
     ...auditLog(),
   });
   await server.start();

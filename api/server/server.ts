@@ -79,6 +79,8 @@ export interface ApiServerOptions {
   serviceCidr?: string;
   /** Sends writes that come together as one transaction: for stores that cost a round trip each. */
   batchWrites?: boolean;
+  /** The Unix socket of the dashboard that is to answer `/ui`. */
+  dashboardSocket?: string | undefined;
   /** Its own certificates, PEM by name of the file: their end is announced. */
   ownCertificates?: () => Readonly<Record<string, string>>;
 }
@@ -118,6 +120,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     limits: new InFlightLimits(backend.metrics),
     healthChecks: healthChecks(backend, () => closing),
     audit: options.audit,
+    dashboardSocket: options.dashboardSocket,
     version: versionInfo(),
   };
   const listeners: Listener[] = [];

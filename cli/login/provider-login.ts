@@ -10,7 +10,7 @@ import type { Configuration, TokenEndpointResponse } from 'openid-client';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { providerFetch } from '../../api/meta/provider-fetch.ts';
 
-type Library = typeof import('openid-client');
+type Discovered = [typeof import('openid-client'), Configuration];
 
 export interface Provider {
   url: string;
@@ -37,15 +37,32 @@ export interface LoginOptions {
 const scopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
 const patienceMs = 10 * 60_000;
 
+/** Whoever begins a login keeps these until the person comes back. */
+export type LoginSecrets = Record<'verifier' | 'state' | 'nonce', string>;
+
+export interface BegunLogin extends LoginSecrets {
+  /** Where she logs in. */
+  address: string;
+}
+
 /** Throws ApiError Unauthorized when the provider refuses, or nobody logs in. */
 export async function logInWith(provider: Provider, options: LoginOptions): Promise<Tokens> {
   return explained(provider, async () => {
-    const [library, config] = await configurationOf(provider);
-    const known = config.serverMetadata().scopes_supported ?? ['openid'];
-    const scope = scopes.filter((each) => known.includes(each)).join(' ');
     const log = options.device ? logInByCode : logInByBrowser;
-    return tokensOf(await log(library, config, scope, options));
+    return tokensOf(await log(await configurationOf(provider), options));
   });
+}
+
+/** For a browser that is to come back to a page of ours. Throws ApiError Unauthorized. */
+export function beginLogin(provider: Provider, redirectUri: string): Promise<BegunLogin> {
+  return explained(provider, async () => begin(await configurationOf(provider), redirectUri));
+}
+
+/** `answer`: where the provider has sent the browser. Throws ApiError Unauthorized. */
+export function finishLogin(provider: Provider, begun: LoginSecrets, answer: URL): Promise<Tokens> {
+  return explained(provider, async () =>
+    tokensOf(await finish(await configurationOf(provider), begun, answer)),
+  );
 }
 
 /** Throws ApiError Unauthorized when the provider takes the token no more. */
@@ -56,11 +73,7 @@ export function renewTokens(provider: Provider, refreshToken: string): Promise<T
   });
 }
 
-async function configurationOf({
-  url,
-  clientId,
-  certificateAuthority: ca,
-}: Provider): Promise<[Library, Configuration]> {
+async function configurationOf({ url, clientId, certificateAuthority: ca }: Provider): Promise<Discovered> {
   const library = await import('openid-client');
   const config = await library.discovery(new URL(url), clientId, undefined, library.None(), {
     [library.customFetch]: providerFetch({ ca }),
@@ -68,47 +81,58 @@ async function configurationOf({
   return [library, config];
 }
 
-type Flow = (
-  library: Library,
-  config: Configuration,
-  scope: string,
-  options: LoginOptions,
-) => Promise<TokenEndpointResponse>;
+function scopeOf(config: Configuration): string {
+  const known = config.serverMetadata().scopes_supported ?? ['openid'];
+  return scopes.filter((each) => known.includes(each)).join(' ');
+}
 
-const logInByBrowser: Flow = async (library, config, scope, { signal, tell }) => {
+async function begin([library, config]: Discovered, redirectUri: string): Promise<BegunLogin> {
   const [verifier, state, nonce] = [
     library.randomPKCECodeVerifier(),
     library.randomState(),
     library.randomNonce(),
   ];
+  const scope = scopeOf(config);
+  const address = library.buildAuthorizationUrl(config, {
+    ...{ scope, state, nonce, redirect_uri: redirectUri },
+    code_challenge: await library.calculatePKCECodeChallenge(verifier),
+    code_challenge_method: 'S256',
+    // Some give a lasting token only to who was asked.
+    ...(scope.includes('offline_access') ? { prompt: 'consent' } : {}),
+  }).href;
+  return { address, verifier, state, nonce };
+}
+
+function finish(
+  [library, config]: Discovered,
+  { verifier, state, nonce }: LoginSecrets,
+  answer: URL,
+): Promise<TokenEndpointResponse> {
+  return library.authorizationCodeGrant(config, answer, {
+    pkceCodeVerifier: verifier,
+    expectedState: state,
+    expectedNonce: nonce,
+    idTokenExpected: true,
+  });
+}
+
+type Flow = (provider: Discovered, options: LoginOptions) => Promise<TokenEndpointResponse>;
+
+const logInByBrowser: Flow = async (provider, { signal, tell }) => {
   const loopback = await listenForAnswer(signal);
   try {
-    const address = library.buildAuthorizationUrl(config, {
-      scope,
-      state,
-      nonce,
-      redirect_uri: loopback.address,
-      code_challenge: await library.calculatePKCECodeChallenge(verifier),
-      code_challenge_method: 'S256',
-      // Some give a lasting token only to who was asked.
-      ...(scope.includes('offline_access') ? { prompt: 'consent' } : {}),
-    }).href;
-    tell(`Log in at this address, which a browser on this machine can open:\n\n  ${address}\n\n`);
-    return await library.authorizationCodeGrant(config, await loopback.answer, {
-      pkceCodeVerifier: verifier,
-      expectedState: state,
-      expectedNonce: nonce,
-      idTokenExpected: true,
-    });
+    const begun = await begin(provider, loopback.address);
+    tell(`Log in at this address, which a browser on this machine can open:\n\n  ${begun.address}\n\n`);
+    return await finish(provider, begun, await loopback.answer);
   } finally {
     loopback.close();
   }
 };
 
-const logInByCode: Flow = async (library, config, scope, { signal, tell }) => {
+const logInByCode: Flow = async ([library, config], { signal, tell }) => {
   if (!config.serverMetadata().device_authorization_endpoint)
     throw new ApiError('Unauthorized', 'it gives no codes for devices: log in without --device');
-  const asked = await library.initiateDeviceAuthorization(config, { scope });
+  const asked = await library.initiateDeviceAuthorization(config, { scope: scopeOf(config) });
   tell(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
   return library.pollDeviceAuthorizationGrant(config, asked, undefined, { signal });
 };

@@ -6,7 +6,7 @@ export const mostActionBytes = 10_000;
 
 /** Throws ApiError BadRequest. */
 export function readAction(text: string): ActionRequest {
-  const { action, target, namespace, replicas, force } = parsed(text);
+  const { action, target, namespace, replicas, force } = fieldsIn(text);
   const isName = (value: unknown): value is string =>
     typeof value === 'string' && /^[\w.-]{1,253}$/.test(value);
   if (!isName(action)) throw invalid('action', 'want a word such as restart');
@@ -24,7 +24,8 @@ export function readAction(text: string): ActionRequest {
   };
 }
 
-function parsed(text: string): Record<string, unknown> {
+/** Of a body. Throws ApiError BadRequest. */
+export function fieldsIn(text: string): Record<string, unknown> {
   try {
     const value: unknown = JSON.parse(text);
     if (typeof value === 'object' && value !== null && !Array.isArray(value))
@@ -35,7 +36,7 @@ function parsed(text: string): Record<string, unknown> {
   throw new ApiError('BadRequest', 'want an object in JSON');
 }
 
-function invalid(field: string, rule: string): ApiError {
+export function invalid(field: string, rule: string): ApiError {
   return new ApiError('BadRequest', `${field}: ${rule}`, {
     causes: [{ field, message: rule, reason: 'FieldValueInvalid' }],
   });

@@ -9,19 +9,8 @@ import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../api/meta/clock.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
-
-export interface ShellPlace {
-  namespace: string;
-  task: string;
-  container: string;
-}
-
-interface Door {
-  /** `127.0.0.1:1234`. */
-  host: string;
-  isKey: (key: string) => boolean;
-  open: (place: ShellPlace) => Promise<ChannelSocket>;
-}
+import type { ShellPlace } from '../options.ts';
+import type { Door } from './door.ts';
 
 const protocol = 'gantry.shell';
 const path = /^\/shell\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)$/;
@@ -30,15 +19,21 @@ const webSockets = new WebSocketServer({
   ...{ noServer: true, clientTracking: false, handleProtocols: () => protocol },
 });
 
-/** Never throws: who is refused is told, and the socket closed. */
-export function acceptShell(
+/** Never rejects: who is refused is told, and the socket closed. */
+export async function acceptShell(
   { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
   door: Door,
-): void {
+): Promise<void> {
   socket.on('error', () => socket.destroy());
   try {
-    const place = placeOf(request, door);
-    webSockets.handleUpgrade(request, socket, head, (browser) => void join(browser, place, door));
+    const viewer = await door.viewerOf(keyOf(request, door));
+    const place = placeOf(request);
+    webSockets.handleUpgrade(
+      request,
+      socket,
+      head,
+      (browser) => void join(browser, () => viewer.openShell(place)),
+    );
   } catch (error) {
     const { code = 500, message } = asApiError(error).toStatus();
     const lines = [`HTTP/1.1 ${code} Refused`, 'connection: close', 'content-type: text/plain', '', message];
@@ -46,22 +41,28 @@ export function acceptShell(
   }
 }
 
-function placeOf({ headers, url = '' }: IncomingMessage, { host, isKey }: Door): ShellPlace {
-  if (headers.host !== host || headers.origin !== `http://${host}`)
-    throw new ApiError('Forbidden', `only pages of ${host} may open a shell`);
+function keyOf(request: IncomingMessage, door: Door): string {
+  const { headers } = request;
+  const origin = door.originOf(request);
+  if (headers.origin !== origin) throw new ApiError('Forbidden', `only pages of ${origin} may open a shell`);
   const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
-  if (asked !== protocol || !isKey(key)) throw new ApiError('Unauthorized', 'the key is missing');
+  const given = asked === protocol ? key : '';
+  door.requireKey(given);
+  return given;
+}
+
+function placeOf({ url = '' }: IncomingMessage): ShellPlace {
   const [, namespace, task, container] = path.exec(url) ?? [];
   if (!namespace || !task || !container) throw new ApiError('NotFound', 'there is no such shell');
   return { namespace, task, container };
 }
 
 /** Until one of them hangs up. */
-async function join(socket: WebSocket, place: ShellPlace, { open }: Door): Promise<void> {
+async function join(socket: WebSocket, open: () => Promise<ChannelSocket>): Promise<void> {
   const browser = new ChannelSocket(socket, systemClock);
   let task: ChannelSocket | undefined;
   try {
-    task = await open(place);
+    task = await open();
     // What ends one way is told the other way.
     pass(browser, task)
       .catch(() => {})

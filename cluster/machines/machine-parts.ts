@@ -83,6 +83,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
     ...signingFor('cluster', home.pki),
     ...(server.member ? signingFor('store', home.storePki) : []),
   ];
+  const dashboardSocket = join(home.run, 'dashboard.sock');
   const apiServer = [
     ...['--store', server.store],
     ...['--bind', '127.0.0.1', '--bind', address],
@@ -91,6 +92,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
     ...(services === defaultServiceCidr ? [] : ['--service-cidr', services]),
     ...['--pki-dir', home.pki],
     ...['--audit-log', join(home.logs, 'audit.log')],
+    ...['--dashboard-socket', dashboardSocket],
   ];
   return [
     { name: 'apiserver', entry: 'api/server/main.js', args: apiServer, memoryMb: 2048 },
@@ -105,6 +107,16 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
       memoryMb: 1024,
     },
     { name: 'scheduler', entry: 'scheduler/main.js', args: elected('scheduler'), memoryMb: 1024 },
+    {
+      name: 'dashboard',
+      entry: 'cluster/dashboard/main.js',
+      args: [
+        ...['--server', `https://127.0.0.1:${server.port}`],
+        ...['--ca-file', join(home.pki, 'ca.crt')],
+        ...['--socket', dashboardSocket],
+      ],
+      memoryMb: 768,
+    },
   ];
 }
 

@@ -79,6 +79,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   const contextName = await mergeIntoUsers(context, machine);
   output.out(`cluster ${machine.cluster} is up after ${steps.elapsedSeconds} s\n`);
   output.out(`gantry and kubectl now use context ${contextName}, in ${context.kubeconfigFile}\n`);
+  output.out(`Dashboard: ${url}/ui/\n`);
   const place = port === usualServerPort ? address : hostAndPort(address, port);
   output.out(`To add a machine, run there:\n\n  gantry join ${place} --token ${token}\n\n`);
   if (machine.server?.member) output.out("For one more server: 'gantry token create --server'\n");

@@ -1,6 +1,7 @@
 /** What viewers of the dashboard ask for together. */
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { VirtualClock } from '../../api/meta/clock.ts';
 import { type HttpServer, httpServer } from '../../client/transport/http-server.ts';
 import { SharedAnswers } from '../../cluster/dashboard/shared-answers.ts';
@@ -9,9 +10,10 @@ let clock: VirtualClock;
 let server: HttpServer;
 let made = 0;
 let problem: Error | undefined;
+let refused = '';
 beforeEach(() => {
   clock = new VirtualClock();
-  [made, problem] = [0, undefined];
+  [made, problem, refused] = [0, undefined, ''];
   const answers = new SharedAnswers(clock);
   server = httpServer();
   server.get('/jobs', (_request, reply) =>
@@ -21,6 +23,14 @@ beforeEach(() => {
       return `{"jobs":${Math.min(made, 2)}}`;
     }),
   );
+  server.get('/nodes', ({ headers: { reader } }, reply) => {
+    const make = async (): Promise<string> => {
+      made++;
+      if (reader === refused) throw new ApiError('Unauthorized', 'Unauthorized');
+      return '{}';
+    };
+    return answers.sendToReader(reply, make, String(reader));
+  });
 });
 afterEach(() => server.close());
 
@@ -59,4 +69,25 @@ test('a failure is not remembered', async () => {
   expect((await ask()).statusCode).toBe(500);
   problem = undefined;
   expect((await ask(again)).statusCode).toBe(200);
+});
+
+const askAs = (reader: string) => server.inject({ url: '/nodes', headers: { ...again, reader } });
+
+test('readers who have shown that they may share what is asked', async () => {
+  await askAs('anna');
+  await askAs('ben');
+  expect(made).toBe(2);
+  await clock.advance(1000);
+  await Promise.all([askAs('anna'), askAs('ben')]);
+  expect(made).toBe(3);
+});
+
+test('one reader is not told that the login of another is over', async () => {
+  await askAs('anna');
+  await askAs('ben');
+  await clock.advance(1000);
+  refused = 'anna';
+  const answers = await Promise.all([askAs('anna'), askAs('ben')]);
+  expect(answers.map(({ statusCode }) => statusCode)).toEqual([401, 200]);
+  expect((await askAs('anna')).statusCode).toBe(401);
 });

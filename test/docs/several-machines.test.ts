@@ -29,6 +29,8 @@ function here(command: string, [apiPort, agentPort]: readonly number[]): string 
     .replaceAll('/etc/gantry', join(directory, isAgent ? 'nodes/n1' : 'server'))
     .replaceAll(/10\.0\.0\.1\d/g, '127.0.0.1')
     .replace('etcd://127.0.0.1:2379', 'memory')
+    .replace(':6443', `:${apiPort}`)
+    .replace('/run/gantry-dashboard', join(directory, 'dashboard'))
     .replace('10250', String(agentPort))
     .replace(/\/(var\/lib|run)\/gantry/g, (path) => join(directory, path))
     .replace('node dist/', `${process.execPath} ${root}/dist/`);
@@ -58,7 +60,7 @@ afterAll(async () => {
 });
 
 it('the processes of the user guide make a cluster that runs a job', async () => {
-  expect(processes).toHaveLength(4);
+  expect(processes).toHaveLength(5);
   await eventually('node n1 is ready', async () =>
     isConditionTrue((await client.get(Node, { name: 'n1' })).status.conditions, 'Ready'),
   );
@@ -69,4 +71,8 @@ it('the processes of the user guide make a cluster that runs a job', async () =>
   await eventually('the job is complete', async () =>
     isConditionTrue((await client.get(Job, metadata)).status.conditions, 'Complete'),
   );
+});
+
+it('its API server shows the dashboard', async () => {
+  await eventually('the dashboard answers', async () => Array.isArray(await client.raw('/ui/login')));
 });

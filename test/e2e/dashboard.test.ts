@@ -1,7 +1,8 @@
 /** The dashboard in a real browser, beside a real cluster. */
-import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { systemClock } from '../../api/meta/clock.ts';
+import { startBrowser } from '../kit/browser.ts';
 import type { Lines } from '../kit/lines.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -42,13 +43,6 @@ metadata: {name: greeter}
 involvedObject: {kind: Service, namespace: default, name: greeter}
 reason: OfTheService
 `;
-/** Its own traffic would be an error where there is no network; as root it starts only without a sandbox. */
-const flags = [
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-  '--disable-quic',
-];
 
 const cluster = new LocalCluster('dashboard');
 let served: Lines;
@@ -62,9 +56,7 @@ beforeAll(async () => {
   await cluster.succeed('wait', 'job/greeter', '--for=condition=Complete', '--timeout=60s');
   served = cluster.lines('dashboard');
   const [address = ''] = /http\S+/.exec(await served.next()) ?? [];
-  const isRoot = process.getuid?.() === 0;
-  const args = [...flags, ...(isRoot ? ['--no-sandbox'] : [])];
-  browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args });
+  browser = await startBrowser();
   page = await browser.newPage();
   page.on('pageerror', ({ message }) => errors.push(message));
   page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));

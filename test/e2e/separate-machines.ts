@@ -80,10 +80,17 @@ export class SeparateMachine {
     return { exitCode, stdout, stderr };
   }
 
+  /** What it prints, as who has made this machine a server. */
+  async kubectl(...args: string[]): Promise<string> {
+    const words = [`--net=/var/run/netns/${this.#namespace}`, 'kubectl', ...args];
+    const env = { HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig') };
+    return (await execa('nsenter', words, { env })).stdout;
+  }
+
   /** What a web server says to whoever asks from this machine; undefined when nobody answers. */
-  async ask(url: string): Promise<string | undefined> {
+  async ask(url: string, ...curlFlags: string[]): Promise<string | undefined> {
     const words = [`--net=/var/run/netns/${this.#namespace}`, 'curl', '-gsS', '--max-time', '2', url];
-    const { exitCode, stdout } = await execa('nsenter', words, { reject: false });
+    const { exitCode, stdout } = await execa('nsenter', [...words, ...curlFlags], { reject: false });
     return exitCode === 0 ? stdout : undefined;
   }
 

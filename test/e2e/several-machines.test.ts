@@ -45,6 +45,27 @@ it('two commands make a cluster whose tasks run, and are heard, on both machines
   expect((await first.gantry('logs', 'task/everywhere-1-0')).stdout).toBe('here');
 });
 
+it('a server shows the dashboard to other machines, with the rights of who looks', async () => {
+  await first.kubectl('create', 'serviceaccount', 'looks');
+  await first.kubectl(
+    'create',
+    'rolebinding',
+    'looks',
+    '--clusterrole=view',
+    '--serviceaccount=default:looks',
+  );
+  const bearer = ['--oauth2-bearer', await first.kubectl('create', 'token', 'looks')];
+  const server = `https://${first.address}:6443`;
+  const trust = ['--cacert', `${first.directory}/config/pki/ca.crt`, '--max-time', '30'];
+  const log = `${server}/ui/apis/gantry.dev/v1/namespaces/default/tasks/everywhere-1-0/log`;
+  await vi.waitFor(
+    async () => expect(await visitor.ask(`${server}/ui/`, ...trust)).toContain('<title>Gantry'),
+    patience,
+  );
+  expect(await visitor.ask(log, ...trust)).toContain('Unauthorized');
+  expect(await visitor.ask(log, ...trust, ...bearer)).toBe('here');
+});
+
 it('a command that runs again changes nothing that is well', async () => {
   const before = [first.parts, second.parts];
   await first.run('server');

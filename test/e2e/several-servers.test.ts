@@ -40,7 +40,13 @@ const read = async (machine: SeparateMachine, name: string): Promise<string> =>
 it('what was written through one is read through each, also while one is dead', async () => {
   await write(first, 'one');
   expect(await read(third, 'one')).toBe('configmap/one');
-  expect(Object.keys(first.parts).sort()).toEqual(['apiserver', 'controllers', 'etcd', 'scheduler']);
+  expect(Object.keys(first.parts).sort()).toEqual([
+    'apiserver',
+    'controllers',
+    'dashboard',
+    'etcd',
+    'scheduler',
+  ]);
   await first.kill();
   await write(second, 'two');
   // Its own server is gone, and its kubeconfig knows the others.

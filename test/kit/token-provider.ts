@@ -24,7 +24,8 @@ export interface TokenProvider {
 /** What we use of a package that has no types. */
 type ProviderClass = new (url: string, options: object) => { callback(): RequestListener };
 
-export async function startTokenProvider(): Promise<TokenProvider> {
+/** `page`: where people are sent back to, instead of a program on their own machine. */
+export async function startTokenProvider({ page }: { page?: string } = {}): Promise<TokenProvider> {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
     ...{ commonName: 'provider', hosts: ['127.0.0.1'] },
@@ -47,9 +48,9 @@ export async function startTokenProvider(): Promise<TokenProvider> {
     clients: [
       {
         client_id: clientId,
-        application_type: 'native',
+        application_type: page ? 'web' : 'native',
         token_endpoint_auth_method: 'none',
-        redirect_uris: ['http://127.0.0.1/callback'],
+        redirect_uris: [page ?? 'http://127.0.0.1/callback'],
         grant_types: ['authorization_code', 'refresh_token', 'urn:ietf:params:oauth:grant-type:device_code'],
       },
     ],

@@ -109,7 +109,13 @@ it('each process has flags that it takes', () => {
   const machine = plan({ agentFlag: ['cpu-policy=static', 'port=10251'] });
   const setting = { installation, isRoot: true, hasLogs: false };
   const parts = machineParts(home, machine, setting);
-  expect(parts.map(({ name }) => name)).toEqual(['apiserver', 'controllers', 'scheduler', 'node-alpha']);
+  expect(parts.map(({ name }) => name)).toEqual([
+    'apiserver',
+    'controllers',
+    'scheduler',
+    'dashboard',
+    'node-alpha',
+  ]);
   expect(parseFlags(agentArgs(home, machine, true))).toMatchObject({
     name: 'alpha',
     cell: 'gantry',

@@ -1,0 +1,62 @@
+/**
+ * How people get a token in the browser, from the providers that `gantry login` knows. Nothing is kept here: the page holds what a
+ * login needs until it is over, so that any server may finish it.
+ *
+ *   GET /login                   the addresses of the providers
+ *   POST /login/begin   {provider}                                  a BegunLogin
+ *   POST /login/finish  {provider, verifier, state, nonce, query}   Tokens
+ *   POST /login/renew   {provider, refreshToken}                    Tokens
+ *   GET /user                    the name of who has the key
+ */
+import { beginLogin, finishLogin, type Provider, renewTokens } from '../../cli/login/provider-login.ts';
+import type { Client } from '../../client/client.ts';
+import type { HttpServer } from '../../client/transport/http-server.ts';
+import { type Door, keyOf } from './door.ts';
+import { fieldsIn, invalid } from './read-action.ts';
+
+export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/renew'];
+
+interface Step {
+  provider: Provider;
+  /** Where providers send people back to. */
+  page: string;
+  /** Throws ApiError BadRequest when the body has no such text. */
+  text: (field: string) => string;
+}
+
+export function serveLogin(server: HttpServer, door: Door, providers: () => Promise<Provider[]>): void {
+  const serve = (path: string, answer: (step: Step) => Promise<object>) =>
+    server.post<{ Body: string | undefined }>(path, async ({ body = '', raw }) => {
+      const fields = fieldsIn(body);
+      const text = (field: string): string => {
+        const value = fields[field];
+        if (typeof value !== 'string' || value === '') throw invalid(field, 'want a text');
+        return value;
+      };
+      // Nobody else is ever called.
+      const provider = (await providers()).find(({ url }) => url === text('provider'));
+      if (!provider) throw invalid('provider', 'want one that the cluster trusts');
+      return answer({ provider, text, page: `${door.originOf(raw)}/ui/` });
+    });
+  server.get('/login', async () => (await providers()).map(({ url }) => url));
+  serve('/login/begin', ({ provider, page }) => beginLogin(provider, page));
+  serve('/login/finish', ({ provider, page, text }) => {
+    const secrets = { verifier: text('verifier'), state: text('state'), nonce: text('nonce') };
+    return finishLogin(provider, secrets, new URL(`${page}?${new URLSearchParams(text('query'))}`));
+  });
+  serve('/login/renew', ({ provider, text }) => renewTokens(provider, text('refreshToken')));
+  server.get('/user', async (request) => {
+    const { client } = await door.viewerOf(keyOf(request));
+    return { name: await nameOf(client) };
+  });
+}
+
+/** Of the client's user, as the API server knows it. Rejects with ApiError Unauthorized. */
+export async function nameOf(client: Client): Promise<string> {
+  const apiVersion = 'authentication.k8s.io/v1';
+  const review = (await client.raw(`/apis/${apiVersion}/selfsubjectreviews`, {
+    method: 'POST',
+    body: { apiVersion, kind: 'SelfSubjectReview' },
+  })) as { status: { userInfo: { username: string } } };
+  return review.status.userInfo.username;
+}

@@ -1,0 +1,132 @@
+/** A person logs in to the dashboard of an API server: in a real browser, with a real OpenID Connect provider. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import type { Browser, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ApiServerProcess } from '../kit/api-server-process.ts';
+import { startBrowser } from '../kit/browser.ts';
+import { freePorts } from '../kit/free-port.ts';
+import { Lines } from '../kit/lines.ts';
+import { clientId, startTokenProvider, type TokenProvider } from '../kit/token-provider.ts';
+
+let directory: string;
+let provider: TokenProvider;
+let api: ApiServerProcess;
+let dashboard: Lines;
+let browser: Browser;
+let page: Page;
+let address = '';
+
+const jobs = '/apis/gantry.dev/v1/namespaces/team-a/jobs';
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'gantry-dashboard-'));
+  const [socket = '', providerCa = '', ca = ''] = ['socket', 'provider.crt', 'ca.crt'].map((name) =>
+    join(directory, name),
+  );
+  const [port] = await freePorts(1);
+  const server = `https://127.0.0.1:${port}`;
+  address = `${server}/ui/`;
+  provider = await startTokenProvider({ page: address });
+  writeFileSync(providerCa, provider.ca);
+  api = await ApiServerProcess.start([
+    ...['--port', String(port), '--dashboard-socket', socket],
+    ...['--oidc-issuer-url', provider.url, '--oidc-client-id', clientId, '--oidc-ca-file', providerCa],
+    ...['--oidc-username-claim', 'email', '--oidc-groups-claim', 'groups'],
+  ]);
+  writeFileSync(ca, api.authority.certPem);
+  const program = join(import.meta.dirname, '../../dist/cluster/dashboard/main.js');
+  const flags = ['--server', server, '--ca-file', ca, '--socket', socket];
+  dashboard = new Lines(execa(process.execPath, [program, ...flags], { reject: false }));
+  await dashboard.until(/listening/);
+  await createTeam();
+  browser = await startBrowser();
+  page = await browser.newPage({ ignoreHTTPSErrors: true });
+  page.setDefaultTimeout(90_000);
+});
+afterAll(async () => {
+  await browser?.close();
+  await dashboard?.end();
+  await api?.stop();
+  await provider?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+async function createTeam(): Promise<void> {
+  const apiGroup = 'rbac.authorization.k8s.io';
+  const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
+  for (const [path, object] of Object.entries({
+    '/api/v1/namespaces': { metadata: { name: 'team-a' } },
+    [`/apis/${apiGroup}/v1/namespaces/team-a/rolebindings`]: {
+      metadata: { name: 'team-a' },
+      roleRef: { apiGroup, kind: 'ClusterRole', name: 'edit' },
+      subjects: [{ apiGroup, kind: 'Group', name: 'team-a' }],
+    },
+    [jobs]: { metadata: { name: 'shop' }, spec: { type: 'Service', template } },
+  }))
+    expect((await api.request({ method: 'POST', path, body: JSON.stringify(object) })).status).toBe(201);
+}
+
+const key = (): Promise<unknown> => page.evaluate('localStorage.getItem("key")');
+
+it('a link leads to its page by way of the provider', async () => {
+  await page.goto(`${address}#/jobs/team-a/shop`);
+  await page.getByRole('button', { name: /^Log in with 127/ }).click();
+  await page.locator('[name=login]').fill('anna');
+  await page.locator('[name=password]').fill('any');
+  await page.getByRole('button', { name: 'Sign-in' }).click();
+  await page.getByRole('button', { name: 'Continue' }).click();
+  await page.getByText('anna@example.com').waitFor();
+  await page.getByRole('heading', { name: /shop/ }).waitFor();
+  expect(page.url()).toBe(`${address}#/jobs/team-a/shop`);
+});
+
+it('what she changes there is on record under her name', async () => {
+  await page.getByRole('button', { name: 'Scale' }).click();
+  await page.getByRole('dialog').getByRole('spinbutton').fill('4');
+  await page.getByRole('dialog').getByRole('button', { name: 'Scale' }).click();
+  await page.getByRole('status').getByText('scaled').waitFor();
+  await page.getByRole('button', { name: 'Close', exact: true }).click();
+  expect((await api.request({ path: `${jobs}/shop?versions=true` })).body).toContain('anna@example.com');
+});
+
+it('who may read one namespace alone chooses it', async () => {
+  await page.getByRole('link', { name: 'Jobs' }).click();
+  await page.getByText(/jobs.* is forbidden/).waitFor();
+  await page.getByLabel('Namespace').fill('team-a');
+  await page.getByLabel('Namespace').press('Enter');
+  await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
+  await page.reload();
+  await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
+});
+
+it('a token that has ended is renewed without a question', async () => {
+  await page.evaluate(`
+    sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
+    localStorage.key = 'ended';
+  `);
+  await page.reload();
+  await page.getByText('anna@example.com').waitFor();
+  expect(await key()).toMatch(/^ey/);
+});
+
+it('after logging out nothing is left, and a token of her own lets her in again', async () => {
+  await page.getByRole('button', { name: 'Log out' }).click();
+  expect([await key(), await page.evaluate('sessionStorage.length')]).toEqual([null, 0]);
+  await page.getByLabel('Token').fill('guessed');
+  await page.getByLabel('Token').press('Enter');
+  await page.getByRole('alert').getByText('does not know this token').waitFor();
+  const token = await provider.token({ email: 'ben@example.com', email_verified: true });
+  await page.getByLabel('Token').fill(` ${token} `);
+  await page.getByLabel('Token').press('Enter');
+  await page.getByText('ben@example.com').waitFor();
+});
+
+it('a link cannot make its reader somebody else', async () => {
+  const before = await key();
+  await page.goto(`${address}?code=planted&state=planted#key=${await provider.token()}`);
+  await page.getByText('ben@example.com').waitFor();
+  expect(await key()).toBe(before);
+});

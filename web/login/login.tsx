@@ -1,0 +1,89 @@
+/** Who looks: the way to log in where nobody has, and her name beside the pages. */
+import type { ComponentChildren } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { answerTo, Refusal } from '../answer.ts';
+import { currentKey, keepKey } from './key.ts';
+import { usePolled } from '../polled.ts';
+import { beginLogin, logOut } from './provider.ts';
+
+/** The children once there is a key. `problem`: why the login that has just ended gave none. */
+export function LoggedIn({
+  problem,
+  children,
+}: {
+  problem: string | undefined;
+  children: ComponentChildren;
+}) {
+  const [key, setKey] = useState(currentKey);
+  useEffect(() => {
+    const follow = (): void => setKey(currentKey());
+    addEventListener('storage', follow);
+    follow();
+    return () => removeEventListener('storage', follow);
+  }, []);
+  return key === '' ? <Login problem={problem} /> : children;
+}
+
+export function User() {
+  const { data } = usePolled<{ name: string }>('/user', { everyMs: 60_000 });
+  return (
+    <span class="choices user">
+      {data?.name}
+      <button type="button" onClick={logOut}>
+        Log out
+      </button>
+    </span>
+  );
+}
+
+function Login({ problem }: { problem: string | undefined }) {
+  const { data: providers = [] } = usePolled<string[]>('/login', { everyMs: 60_000 });
+  const [token, setToken] = useState('');
+  const [error, setError] = useState(problem);
+  const show = ({ message }: Error): void => setError(message);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    logInWithToken(token.trim()).catch(show);
+  };
+  return (
+    <main class="login">
+      <h1>Log in to Gantry</h1>
+      {error && (
+        <p class="error" role="alert">
+          {error}
+        </p>
+      )}
+      {providers.map((provider) => (
+        <p key={provider} class="choices">
+          <button type="button" onClick={() => void beginLogin(provider).catch(show)}>
+            Log in with {provider.replace('https://', '')}
+          </button>
+        </p>
+      ))}
+      <form class="choices" onSubmit={submit}>
+        <label for="token">Token</label>
+        <input
+          id="token"
+          type="password"
+          autocomplete="off"
+          required
+          onInput={({ currentTarget }) => setToken(currentTarget.value)}
+        />
+        <button type="submit">Log in with the token</button>
+      </form>
+      <p class="quiet">
+        <code>kubectl create token ACCOUNT</code> prints one. With a kubeconfig, <code>gantry dashboard</code>{' '}
+        needs none.
+      </p>
+    </main>
+  );
+}
+
+async function logInWithToken(token: string): Promise<void> {
+  const refused = new Error('The cluster does not know this token, or it has ended.');
+  if (!/^[\x21-\x7e]+$/.test(token)) throw refused;
+  await answerTo('/user', {}, token).catch((error: unknown) => {
+    throw error instanceof Refusal && error.isUnauthorized ? refused : error;
+  });
+  keepKey(token);
+}
