@@ -62,7 +62,7 @@ describe('the name of a service', () => {
     const ports = asked('SRV', '_http._tcp.dual.default.svc.dev');
     expect(ports?.answers).toHaveLength(1);
     expect(ports?.additionals.map(({ type }) => type)).toEqual(['A', 'AAAA']);
-    const reversed = `8.${'0.'.repeat(23)}6.9.d.f.ip6.arpa`;
+    const reversed = `8.${'0.'.repeat(27)}6.9.d.f.ip6.arpa`;
     expect(data(asked('PTR', reversed))).toEqual(['dual.default.svc.dev']);
     expect(asked('PTR', reversed.replace('8', '9'))).toBeUndefined();
     expect(asked('PTR', 'x.ip6.arpa')).toBeUndefined();
