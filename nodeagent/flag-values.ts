@@ -8,6 +8,7 @@ import { canonicalAddress, familyOf, parseRanges, rangeText } from '../api/meta/
 import { dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
 import { type ArchivePlace, archivePlace } from './logs/archive/open-archive.ts';
+import { otlpUrl } from './logs/archive/otlp-export.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';
 
 /** `name`: of the flag, without the `--`. */
@@ -83,6 +84,13 @@ export function archive(given: string, name: string): ArchivePlace {
   const place = archivePlace(given);
   if (place) return place;
   throw wrong(name, `must be an absolute path or s3://bucket/prefix, not ${JSON.stringify(given)}`);
+}
+
+/** What is wrong is not repeated: it may have a password. */
+export function logReceiver(given: string, name: string): URL {
+  const url = otlpUrl(given);
+  if (url) return url;
+  throw wrong(name, `must be an http or https URL; who asks is said in the file of --${name}-headers`);
 }
 
 /** Left to the controllers. */

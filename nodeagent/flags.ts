@@ -71,6 +71,16 @@ const rows = {
     read.text,
     'for s3://: aws_access_key_id, aws_secret_access_key, region and endpoint_url, as in ~/.aws/credentials',
   ),
+  logExport: optional(
+    '--log-export <url>',
+    read.logReceiver,
+    'where logs are sent as they grow, by OTLP over HTTP: a collector, or http://loki:3100/otlp',
+  ),
+  logExportHeaders: optional(
+    '--log-export-headers <file>',
+    read.text,
+    'for it: one header in each line, such as "Authorization: Bearer …"',
+  ),
   imageDirectory: optional('--image-dir <dir>', read.text, 'default: images in --root-dir'),
   preloadDirectory: optional(
     '--preload-dir <dir>',

@@ -23,8 +23,9 @@ import { NodeImages } from './images/node-images.ts';
 import { ImagePeers } from './images/registry/image-peers.ts';
 import { KnownCluster } from './known-cluster.ts';
 import type { Archive } from './logs/archive/archive.ts';
-import { LogCopier } from './logs/archive/log-copier.ts';
+import { intoArchive, LogCopier, type LogDestination } from './logs/archive/log-copier.ts';
 import { openArchive } from './logs/archive/open-archive.ts';
+import { OtlpExport } from './logs/archive/otlp-export.ts';
 import type { KeptLogs } from './logs/kept-logs.ts';
 import { logRotation } from './logs/log-rotation.ts';
 import { logFormat } from './logs/log-source.ts';
@@ -162,13 +163,10 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
   const logFiles = logRotation({ runtime, records, logDirectory, logger });
   const archive = flags.logArchive && openArchive(flags.logArchive, flags.logArchiveCredentials);
   const { keptLogs } = facts;
-  const logCopies =
-    archive &&
-    keptLogs &&
-    new LogCopier({
-      ...{ archive, logDirectory, records, keptLogs, clock: systemClock, logger },
-      format: logFormat(runtime),
-    });
+  const copying = { logDirectory, records, format: logFormat(runtime), clock: systemClock, logger };
+  const logCopies = logDestinations(context, archive).map(
+    (destination) => keptLogs && new LogCopier({ ...copying, destination, keptLogs }).loop(),
+  );
   const server = createServer(context, {
     ...{ runtime, images, resources, executors },
     ...{ keptLogs, archive },
@@ -182,12 +180,21 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
     cpus,
     logFiles,
     keptLogs?.loop(),
-    logCopies?.loop(),
+    ...logCopies,
     facts.policies,
     resources,
     ...renewals,
   ].filter((part) => !!part);
   return { setup, agent, images, server, shutdown, loops, registration, events };
+}
+
+/** Each is served by itself: one that is down holds up no other. */
+function logDestinations({ flags, logger }: AgentContext, archive: Archive | undefined): LogDestination[] {
+  const { logExport: url, logExportHeaders: headersFile, name: node, cell } = flags;
+  return [
+    ...(archive ? [intoArchive(archive)] : []),
+    ...(url ? [new OtlpExport({ url, headersFile, node, cell, clock: systemClock, logger })] : []),
+  ];
 }
 
 interface ServerParts {

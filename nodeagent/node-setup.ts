@@ -141,7 +141,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
       ...{ logDirectory, clock, logger },
       keepMs: flags.keepLogsMs,
       keepBytes: flags.keepLogsBytes,
-      areCopied: flags.logArchive !== undefined,
+      areCopied: flags.logArchive !== undefined || flags.logExport !== undefined,
     }),
     imageDirectory,
     cgroupParent,

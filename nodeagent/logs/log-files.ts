@@ -17,7 +17,7 @@ export function rotatedPaths(path: string): string[] {
 
 export interface LogPaths {
   current(start: number): string;
-  /** All files of starts before `start`. */
+  /** All files of starts before `start`, those that say how far they were copied too. */
   olderThan(start: number): Promise<string[]>;
   /** The files of one start, oldest first. */
   of(start: number): Promise<string[]>;
@@ -27,9 +27,9 @@ export interface LogPaths {
 
 export function logPaths(logDirectory: string, uid: string, container: string): LogPaths {
   const directory = join(logDirectory, uid, container);
+  const allNames = (): Promise<string[]> => readdir(directory).catch(() => []);
   const files = async (): Promise<{ start: number; age: number; path: string }[]> => {
-    const names = await readdir(directory).catch(() => []);
-    return names.flatMap((name) => {
+    return (await allNames()).flatMap((name) => {
       const [, start, age = '0'] = /^(\d+)\.log(?:\.(\d+))?$/.exec(name) ?? [];
       return start === undefined
         ? []
@@ -38,7 +38,10 @@ export function logPaths(logDirectory: string, uid: string, container: string): 
   };
   return {
     current: (start) => join(directory, `${start}.log`),
-    olderThan: async (limit) => (await files()).filter(({ start }) => start < limit).map(({ path }) => path),
+    olderThan: async (limit) =>
+      (await allNames())
+        .filter((name) => Number(/^(\d+)\.log/.exec(name)?.[1]) < limit)
+        .map((name) => join(directory, name)),
     of: async (wanted) =>
       (await files())
         .filter(({ start }) => start === wanted)

@@ -1,83 +1,25 @@
-import {
-  appendFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
 import { seededRandom } from '../../api/meta/random.ts';
 import type { Archive } from '../../nodeagent/logs/archive/archive.ts';
 import { copiedLog } from '../../nodeagent/logs/archive/copied-log.ts';
-import { DirectoryArchive } from '../../nodeagent/logs/archive/directory-archive.ts';
-import { LogCopier } from '../../nodeagent/logs/archive/log-copier.ts';
-import { KeptLogs } from '../../nodeagent/logs/kept-logs.ts';
-import type { LogQuery } from '../../nodeagent/logs/log-reader.ts';
-import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
-import { record, task, testUid } from '../kit/nodeagent-objects.ts';
+import { intoArchive } from '../../nodeagent/logs/archive/log-copier.ts';
+import { testUid } from '../kit/nodeagent-objects.ts';
+import { firstMs, LoggingNode, owner } from './logging-node.ts';
 
-const owner = { namespace: 'default', task: 'web-0-0', uid: testUid, container: 'main' };
-const firstMs = Date.parse('2030-01-01T00:00:00Z');
 let directory: string;
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'gantry-test-copies-'));
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** A node's log directory with the log of one container, and whatever copies it. */
-class LoggingNode {
-  readonly logDirectory = join(directory, 'logs');
-  readonly archive = new DirectoryArchive(join(directory, 'archive'));
-  readonly written: string[] = [];
-  records: TaskRecord[] = [record(task(), {}, { starts: 1 })];
-  readonly #path = join(this.logDirectory, testUid, 'main/0.log');
-
-  write(text = `line ${this.written.length}`): void {
-    mkdirSync(dirname(this.#path), { recursive: true });
-    const time = new Date(firstMs + this.written.length * 1000).toISOString();
-    appendFileSync(this.#path, `${time} stdout F ${text}\n`);
-    this.written.push(text);
-  }
-
-  rotate(): void {
-    for (let age = 4; age >= 0; age--) {
-      const name = age === 0 ? this.#path : `${this.#path}.${age}`;
-      if (existsSync(name)) renameSync(name, `${this.#path}.${age + 1}`);
-    }
-    rmSync(`${this.#path}.5`, { force: true });
-  }
-
-  copier(archive: Archive = this.archive): LogCopier {
-    const place = { logDirectory: this.logDirectory, clock: new VirtualClock(firstMs), logger: silentLogger };
-    const keptLogs = new KeptLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
-    return new LogCopier({ ...place, archive, format: 'k8s-file', records: () => this.records, keptLogs });
-  }
-
-  /** The agent forgets the task, as it does when it is deleted. */
-  async forget(): Promise<void> {
-    const place = { logDirectory: this.logDirectory, clock: new VirtualClock(firstMs), logger: silentLogger };
-    const keptLogs = new KeptLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
-    for (const gone of this.records.splice(0)) await keptLogs.keep(gone);
-  }
-
-  async read(query: LogQuery = {}, previous = false): Promise<string[]> {
-    const parts: Buffer[] = [];
-    for await (const part of await copiedLog(this.archive, owner, { ...query, previous })) parts.push(part);
-    return Buffer.concat(parts).toString().split('\n').slice(0, -1);
-  }
-}
-
 it.each([1, 2, 3, 4])(
   'have every line once, whatever is rotated, restarted or refused meanwhile (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
-    const node = new LoggingNode();
+    const node = new LoggingNode(directory);
     const unreliable: Archive = {
       put: async (name, bytes) => {
         if (random.next() < 0.3) throw new Error('refused');
@@ -87,13 +29,13 @@ it.each([1, 2, 3, 4])(
       list: (prefix) => node.archive.list(prefix),
       get: (name) => node.archive.get(name),
     };
-    let copier = node.copier(unreliable);
+    let copier = node.copier(intoArchive(unreliable));
     for (let step = 0, rotations = 0; step < 100; step++) {
       const dice = random.next();
       // Not more than files are kept between two copies that went well.
       if (dice < 0.6) node.write();
       else if (dice < 0.7 && rotations++ < 4) node.rotate();
-      else if (dice < 0.75) copier = node.copier(unreliable);
+      else if (dice < 0.75) copier = node.copier(intoArchive(unreliable));
       else
         await copier.copy().then(
           () => {
@@ -109,7 +51,7 @@ it.each([1, 2, 3, 4])(
 );
 
 it('are read by time, by number of lines, by words, and with times', async () => {
-  const node = new LoggingNode();
+  const node = new LoggingNode(directory);
   const copier = node.copier();
   for (let line = 0; line < 20; line++) {
     node.write();
@@ -126,7 +68,7 @@ it('are read by time, by number of lines, by words, and with times', async () =>
 });
 
 it('go on behind the last line that was copied when the file with it is gone', async () => {
-  const node = new LoggingNode();
+  const node = new LoggingNode(directory);
   for (let line = 0; line < 3; line++) node.write();
   await node.copier().copy();
   for (let age = 0; age < 6; age++) {
@@ -138,7 +80,7 @@ it('go on behind the last line that was copied when the file with it is gone', a
 });
 
 it('are made of all logs, also beside files that a power cut left empty', async () => {
-  const node = new LoggingNode();
+  const node = new LoggingNode(directory);
   node.write();
   mkdirSync(join(node.logDirectory, 'another'));
   writeFileSync(join(node.logDirectory, 'another/task.json'), '');
@@ -149,7 +91,7 @@ it('are made of all logs, also beside files that a power cut left empty', async 
 });
 
 it('are read from a byte on, as the log itself', async () => {
-  const node = new LoggingNode();
+  const node = new LoggingNode(directory);
   for (let line = 0; line < 3; line++) {
     node.write();
     await node.copier().copy();
@@ -166,7 +108,7 @@ it('are read from a byte on, as the log itself', async () => {
 });
 
 it('are of tasks only, whatever a path says', async () => {
-  const node = new LoggingNode();
+  const node = new LoggingNode(directory);
   const stranger = { ...owner, namespace: '..' };
   await expect(copiedLog(node.archive, stranger, { previous: false })).rejects.toThrow(
     'no task has such a name',

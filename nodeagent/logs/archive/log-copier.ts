@@ -1,5 +1,5 @@
 /**
- * Copies the logs of a node's tasks into the archive as they grow, and those of tasks that are gone to their end. How far it came stands
+ * Copies the logs of a node's tasks to one destination as they grow, and those of tasks that are gone to their end. How far it came stands
  * beside each log, so that a restarted agent goes on there: no line is missing, and none comes twice.
  */
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -14,23 +14,42 @@ import { type LogPaths, logPaths } from '../log-files.ts';
 import type { LogFormat } from '../log-lines.ts';
 import type { Archive } from './archive.ts';
 import { copyName, type LogOwner } from './copied-log.ts';
-import { logStart, newPieces, type Position } from './new-pieces.ts';
+import { logStart, newPieces, type Piece, type Position } from './new-pieces.ts';
+
+/** One start of a container. */
+export interface CopiedLog {
+  owner: LogOwner;
+  job: string | undefined;
+  start: number;
+  format: LogFormat;
+}
+
+export interface LogDestination {
+  /** The ending of the file beside each log that says how far it has come there. */
+  mark: string;
+  maxPieceBytes: number;
+  /** A piece for which it throws comes again. */
+  send(log: CopiedLog, piece: Piece): Promise<void>;
+}
+
+/** A piece that is sent twice replaces itself there. */
+export function intoArchive(archive: Archive): LogDestination {
+  return {
+    mark: 'copied',
+    maxPieceBytes: 4 * 1024 ** 2,
+    send: async (log, piece) =>
+      archive.put(copyName(log.owner, log, piece), await promisify(gzip)(piece.bytes)),
+  };
+}
 
 export interface LogCopierOptions {
-  archive: Archive;
+  destination: LogDestination;
   logDirectory: string;
   format: LogFormat;
   records: () => TaskRecord[];
   keptLogs: Pick<KeptLogs, 'find'>;
   clock: Clock;
   logger: Logger;
-}
-
-interface CopiedStart {
-  paths: LogPaths;
-  owner: LogOwner;
-  start: number;
-  isOver: boolean;
 }
 
 /** What is lost at most when a node goes without a word. */
@@ -46,11 +65,11 @@ export class LogCopier {
   }
 
   loop(): Loop {
-    const { clock, logger } = this.#options;
-    return new Loop({ name: 'log-copies', step: () => this.copy(), intervalMs, clock, logger });
+    const { destination, clock, logger } = this.#options;
+    return new Loop({ name: `logs-${destination.mark}`, step: () => this.copy(), intervalMs, clock, logger });
   }
 
-  /** Everything that is new. Throws what the archive says; the next turn goes on there. */
+  /** Everything that is new. Throws what the destination says; the next turn goes on there. */
   async copy(): Promise<void> {
     const { records, logDirectory, keptLogs } = this.#options;
     const present = records();
@@ -69,22 +88,24 @@ export class LogCopier {
 
   async #copyTask({ uid, task, containers }: TaskRecord, isGone: boolean): Promise<void> {
     const { namespace = '', name } = task.metadata;
+    const { logDirectory, format } = this.#options;
     for (const { name: container, starts, life } of containers) {
-      const paths = logPaths(this.#options.logDirectory, uid, container);
+      const paths = logPaths(logDirectory, uid, container);
       const owner = { namespace, task: name, uid, container };
       for (const start of (await paths.starts()).reverse()) {
         const isOver = isGone || start < starts - 1 || life.state === 'ended';
-        await this.#copyStart({ paths, owner, start, isOver });
+        await this.#copyStart({ owner, job: task.spec.job, start, format }, paths, isOver);
       }
     }
   }
 
-  async #copyStart({ paths, owner, start, isOver }: CopiedStart): Promise<void> {
-    const { archive, format } = this.#options;
-    const stateFile = `${paths.current(start)}.copied`;
+  async #copyStart(log: CopiedLog, paths: LogPaths, isOver: boolean): Promise<void> {
+    const { destination } = this.#options;
+    const { mark, maxPieceBytes } = destination;
+    const stateFile = `${paths.current(log.start)}.${mark}`;
     const position = await positionIn(stateFile);
-    for await (const piece of newPieces({ paths, start, format, isOver }, position)) {
-      await archive.put(copyName(owner, { start, format }, piece), await promisify(gzip)(piece.bytes));
+    for await (const piece of newPieces({ ...log, paths, isOver, maxPieceBytes }, position)) {
+      await destination.send(log, piece);
       await writeFile(`${stateFile}.part`, JSON.stringify(piece.next), { mode: 0o600 });
       await rename(`${stateFile}.part`, stateFile);
     }

@@ -34,9 +34,9 @@ export interface WrittenLog {
   format: LogFormat;
   /** Nothing more will be written: the last line need not have an end. */
   isOver: boolean;
+  maxPieceBytes: number;
 }
 
-const maxPieceBytes = 4 * 1024 ** 2;
 const headBytes = 64;
 const newline = 0x0a;
 
@@ -51,7 +51,7 @@ export async function* newPieces(log: WrittenLog, position: Position): AsyncGene
       if (index < known) continue;
       const from = { ...last, offset: index === known ? position.offset : 0 };
       const isGrowing = index === files.length - 1 && !log.isOver;
-      for await (const piece of piecesOf(file, { from, format: log.format, isGrowing, copiedUntil })) {
+      for await (const piece of piecesOf(file, { ...log, from, isGrowing, copiedUntil })) {
         yield piece;
         last = piece.next;
       }
@@ -99,15 +99,14 @@ async function headOf(file: FileHandle, offset: number): Promise<string> {
   return buffer.subarray(0, bytesRead).toString('base64');
 }
 
-interface FilePart {
+interface FilePart extends Pick<WrittenLog, 'format' | 'maxPieceBytes'> {
   from: Position;
-  format: LogFormat;
   isGrowing: boolean;
   copiedUntil: string;
 }
 
 async function* piecesOf(file: FileHandle, part: FilePart): AsyncGenerator<Piece> {
-  const { format, isGrowing, copiedUntil } = part;
+  const { format, maxPieceBytes, isGrowing, copiedUntil } = part;
   let { offset, pieces, time } = part.from;
   for (;;) {
     const wanted = Math.min((await file.stat()).size - offset, maxPieceBytes);
