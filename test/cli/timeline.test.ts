@@ -39,7 +39,7 @@ test('the timeline of a node has what was placed there and what went wrong there
     await client.create(Event, draft);
   }
   const lines = await linesOf('timeline node/n1', 'too much');
-  expect(lines.map((one) => one.replace(/^\S+ +/, '').replace(/ {2,}/g, '  '))).toEqual([
+  expect(lines.map((one) => one.replace(/^[\d: -]+/, '').replace(/ {2,}/g, '  '))).toEqual([
     expect.stringMatching(/^node\/n1 {2}Created/),
     `task/web-0-0  Scheduled  ${message}`,
     'task/web-0-0  OOMKilled  too much  on n1',
