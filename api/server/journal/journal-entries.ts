@@ -117,11 +117,17 @@ function ofChange(kind: AnyKind, { current, next }: ObjectChange, author: Author
   const { metadata } = next ?? current?.parse() ?? {};
   if (!metadata) return undefined;
   const { namespace, name, uid } = metadata;
-  return {
-    ...{ time: timestamp(author.nowMs), kind: kind.kind, name, user: author.user },
-    what: !current ? 'Created' : next ? 'Changed' : 'Deleted',
-    ...(namespace === undefined ? {} : { namespace }),
-    ...(uid === undefined ? {} : { uid }),
-    ...(author.manager === undefined ? {} : { program: author.manager }),
+  const what = !current ? 'Created' : next ? 'Changed' : 'Deleted';
+  // Without spreads, which take V8 longer than all the rest.
+  const entry: JournalEntry = {
+    time: timestamp(author.nowMs),
+    kind: kind.kind,
+    name,
+    user: author.user,
+    what,
   };
+  if (namespace !== undefined) entry.namespace = namespace;
+  if (uid !== undefined) entry.uid = uid;
+  if (author.manager !== undefined) entry.program = author.manager;
+  return entry;
 }

@@ -120,7 +120,7 @@ function decideChange(
   const next = nextOf(call, proposed, old);
   if (isDoneDeleting(next)) return { type: 'remove' };
   track(call, { old, next, given: proposed.metadata.managedFields });
-  return { type: 'put', object: next };
+  return { type: 'put', object: next, old };
 }
 
 /** The same when others have a say: they see the object whole, with defaults, and what comes back is validated. */

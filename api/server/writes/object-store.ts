@@ -215,7 +215,7 @@ export class ObjectStore {
 
   async #write(
     kind: AnyKind,
-    { current, object, value }: Proposal,
+    { current, object, value, old }: Proposal,
     { dryRun, guard, author }: ChangeOptions,
   ): Promise<Changed | Undecided> {
     const { key } = current;
@@ -228,7 +228,7 @@ export class ObjectStore {
     if (value && object && !kind.view) describeValue(value, object, current.kinds);
     const edit = allocationEdit(kind, current, object);
     const claims = claimChange(kind, current, object);
-    const past = await this.#past(kind, { current, next: object }, author);
+    const past = await this.#past(kind, { current, old, next: object }, author);
     const transaction = fitted({
       compares: [...compareObject(kind, current), ...claims.compares, ...(guarded?.compares ?? [])],
       operations: [operation, ...claims.operations, ...past, ...(guarded?.operations ?? [])],

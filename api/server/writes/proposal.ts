@@ -7,8 +7,8 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { encodeObject, sameJson, withRevision } from '../objects/object-bytes.ts';
 
-/** What a decision wants done with the object. */
-export type Change = { type: 'put'; object: AnyObject } | { type: 'remove' };
+/** What a decision wants done with the object. `old`: as it has read it, which saves others reading it again. */
+export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { type: 'remove' };
 
 /** Pure, and given the object in the version of its kind; what it throws is thrown. */
 export type Decision = (current: CachedObject) => Change;
@@ -19,13 +19,14 @@ export interface Proposal {
   /** What becomes of it, and the same as bytes; neither when it is removed. */
   object?: AnyObject;
   value?: Buffer;
+  old?: AnyObject | undefined;
 }
 
 export function propose(kind: AnyKind, current: CachedObject, decide: Decision): Proposal {
   const change = decide(current.inVersion(kind));
   if (change.type === 'remove') return { current };
-  const { object } = change;
-  return { current, object, value: encodeObject(kind, object, () => current.parse()) };
+  const { object, old } = change;
+  return { current, object, old, value: encodeObject(kind, object, () => current.parse()) };
 }
 
 /** Undefined unless there is something to write: the object may be stale, and only a write finds out. */

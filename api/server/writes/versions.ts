@@ -18,6 +18,8 @@ export const rememberedSeconds = 30 * 86_400;
 /** Larger ones cost every write too much. */
 const largestBytes = 256 * 1024;
 
+/** To set up the compressor takes longer than all else that a version costs a write, and would save a kilobyte or two. */
+const mostPlainBytes = 4096;
 /** By default each call takes 268 KiB beside the heap, and garbage collection follows. */
 const small = { level: 1, windowBits: 12, memLevel: 5 };
 
@@ -67,6 +69,8 @@ export interface PastVersion {
 export interface ObjectChange {
   /** Undefined: it is made. */
   current?: CachedObject;
+  /** The same, where somebody has read it already. */
+  old?: AnyObject | undefined;
   /** Undefined: it is removed. */
   next?: AnyObject | undefined;
 }
@@ -74,11 +78,11 @@ export interface ObjectChange {
 /** What is to be written with a change; undefined where it makes no version of its own. */
 export function versionOperation(
   kind: AnyKind,
-  { current, next }: ObjectChange,
+  { current, old, next }: ObjectChange,
   { user, manager, nowMs }: Author,
 ): Extract<Operation, { type: 'put' }> | undefined {
   if (!isRemembered(kind)) return undefined;
-  const before = current?.parse();
+  const before = old ?? current?.parse();
   const object = next ?? before;
   if (before && whyUnreadable(before) !== undefined) return undefined;
   if (kind.plural === names.Secret.plural && revocable.has(object?.['type'])) return undefined;
@@ -88,13 +92,33 @@ export function versionOperation(
   const prefix = versionsKey(kind, namespace === undefined ? name : `${namespace}/${name}`);
   const { labels, annotations } = next?.metadata ?? {};
   const isTooLarge = current !== undefined && current.bytes.length > largestBytes;
-  const past = isTooLarge ? { unreadable: 'it was too large to be kept' } : { before };
-  const record = JSON.stringify({ time: timestamp(nowMs), user, manager, labels, annotations, ...past });
+  const unreadable = isTooLarge ? 'it was too large to be kept' : undefined;
+  const facts = JSON.stringify({ time: timestamp(nowMs), user, manager, labels, annotations, unreadable });
   return {
     type: 'put',
     key: `${prefix}${uid}-${current?.revision ?? 0}`,
-    value: deflateRawSync(record, small),
+    value: packed(recordOf(facts, isTooLarge ? undefined : current?.bytes)),
   };
+}
+
+const closing = Buffer.from('}');
+
+/** In parts. The object is there as JSON already. */
+function recordOf(facts: string, before: Buffer | undefined): Buffer[] {
+  return before ? [Buffer.from(`${facts.slice(0, -1)},"before":`), before, closing] : [Buffer.from(facts)];
+}
+
+/** As raw DEFLATE. What is short is one block without compression (RFC 1951, 3.2.4), which reads like any other. */
+function packed(parts: readonly Buffer[]): Buffer {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  if (length > mostPlainBytes) return deflateRawSync(Buffer.concat(parts), small);
+  // Not from the shared pool: a store in this process keeps it for long.
+  const block = Buffer.allocUnsafeSlow(5 + length);
+  let at = block.writeUInt8(1);
+  at = block.writeUInt16LE(length, at);
+  at = block.writeUInt16LE(~length & 0xffff, at);
+  for (const part of parts) at += part.copy(block, at);
+  return block;
 }
 
 /** What differs in status, labels or annotations alone is one version. */

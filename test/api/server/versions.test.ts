@@ -33,6 +33,14 @@ it('each change is on record with who made it and what was there before', async 
   expect(versions[2].before).toBeUndefined();
 });
 
+it('a version reads the same whether it is short enough to be kept as it is, or compressed', async () => {
+  const texts = [0, 1500, 1700, 1800, 1900, 2100, 40_000].map((length) => `"${'ü'.repeat(length)}"}`);
+  await configMap('sizes', 0);
+  for (const at of [...texts, 'last']) await server.mergePatch(`${configMaps}/sizes`, { data: { at } });
+  const versions: { before?: { data: { at: string } } }[] = await versionsOf(`${configMaps}/sizes`);
+  expect(versions.map(({ before }) => before?.data.at).reverse()).toEqual([undefined, '0', ...texts]);
+});
+
 it('nothing is kept of tasks, of what a controller made, of tokens, of labels alone, or of dry runs', async () => {
   await server.post(tasks, taskDraft('one'));
   expect(await versionsOf(`${tasks}/one`)).toEqual([]);
