@@ -20,7 +20,8 @@ export interface Pod extends KubeObject {
   spec: Omit<TaskSpec, 'job' | 'index' | 'attempt' | 'runPolicy'> & {
     [field: string]: unknown;
   };
-  status: Omit<TaskStatus, 'pending' | 'finishTime' | 'usage' | 'addresses'> & {
+  status: Omit<TaskStatus, 'pending' | 'finishTime' | 'usage' | 'addresses' | 'hostIPs'> & {
+    hostIPs?: { ip: string }[];
     podIP?: string;
     nominatedNodeName?: string;
     conditions?: Condition[];
@@ -225,7 +226,11 @@ export const podSchema: TSchema = objectShape(
   names.Pod,
   {
     spec: asShape(without(both(taskSpecShape, spec), taskOnlyFields)),
-    status: withDefault(asShape(both(taskStatusShape, status)), {}),
+    // A task has its node's addresses as texts, a Pod as objects.
+    status: withDefault(
+      asShape(both(without(taskStatusShape as unknown as Schema, ['hostIPs']), status)),
+      {},
+    ),
   },
   'A task, in the form of a Pod of Kubernetes.',
 );

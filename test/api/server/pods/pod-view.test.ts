@@ -60,8 +60,22 @@ describe('a task read as a pod', () => {
     const main = { name: 'main', ready: false, restartCount: 0, state: { terminated: { exitCode: 0 } } };
     const status = { phase: 'Running', hostIP: '10.0.0.7', containerStatuses: [main] };
     const { body: before } = await server.mergePatch(`${tasks}/ended/status`, { status });
-    await server.mergePatch(`${pods}/ended`, { spec: { containers: [container] } });
+    const same = await server.mergePatch(`${pods}/ended`, { spec: { containers: [container] } });
+    expect(same.status).toBe(200);
     expect((await server.get(`${tasks}/ended`)).body).toEqual(before);
+  });
+
+  test.each([
+    ['one', {}],
+    ['two', { hostIPs: ['10.0.0.7', 'fd00::7'], addresses: ['10.88.0.2', 'fd01::2'] }],
+  ])('can be changed while it runs on a node with %s addresses', async (name, addresses) => {
+    await server.post(tasks, task(name));
+    const status = { phase: 'Running', hostIP: '10.0.0.7', ...addresses };
+    const { body: before } = await server.mergePatch(`${tasks}/${name}/status`, { status });
+    const labelled = await server.mergePatch(`${pods}/${name}`, { metadata: { labels: { a: '1' } } });
+    const reported = await server.mergePatch(`${pods}/${name}/status`, { status: { message: 'well' } });
+    expect([labelled.status, reported.status]).toEqual([200, 200]);
+    expect((await server.get(`${tasks}/${name}`)).body.status).toEqual({ ...before.status, message: 'well' });
   });
 
   test('says why it is not scheduled', async () => {
