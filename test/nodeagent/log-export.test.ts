@@ -145,6 +145,18 @@ it('a line in parts is whole again, also within a letter, and what is no text be
   expect(lines()).toEqual(['aü', '\ufffd\u001b\u0000']);
 });
 
+it('equal lines that were written at once get times of their own', async () => {
+  const times = ['05', '05', '05', '01'];
+  appendFileSync(node.path, times.map((second) => `2030-01-01T00:00:${second}Z stdout F again\n`).join(''));
+  await node.copier(destination()).copy();
+  expect(records().map(({ timeUnixNano }) => timeUnixNano.slice(9))).toEqual([
+    '5000000000',
+    '5000000001',
+    '5000000002',
+    '1000000000',
+  ]);
+});
+
 it('a long log goes in requests of a bounded size, and equal lines without times stay apart', async () => {
   appendFileSync(node.path, `${'x'.repeat(999)}\n`.repeat(600));
   await node.copier(destination(), 'plain').copy();

@@ -75,14 +75,20 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Receivers take equal lines of one time for one: where lines have no times, each gets another by its place.
+    // Where lines have no times, their place in the log keeps pieces of one moment apart.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
-    const logRecords = wholeLines(bytes, format).map(({ time, stream, text }, index) => ({
-      timeUnixNano: String(nanosecondsOf(time) ?? placeNs + BigInt(index)),
-      observedTimeUnixNano: String(nowNs),
-      body: { stringValue: text.toString() },
-      attributes: attributesOf({ 'log.iostream': stream }),
-    }));
+    let lastNs = 0n;
+    const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {
+      // Lines that were read together have one time, and Loki takes equal lines of one time for one. A clock that was set back stays so.
+      const ownNs = nanosecondsOf(time) ?? placeNs;
+      lastNs = ownNs <= lastNs && lastNs - ownNs < 1_000_000n ? lastNs + 1n : ownNs;
+      return {
+        timeUnixNano: String(lastNs),
+        observedTimeUnixNano: String(nowNs),
+        body: { stringValue: text.toString() },
+        attributes: attributesOf({ 'log.iostream': stream }),
+      };
+    });
     return {
       resourceLogs: [
         { resource: { attributes: resource }, scopeLogs: [{ scope: { name: 'gantry' }, logRecords }] },
