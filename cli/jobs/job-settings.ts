@@ -42,6 +42,18 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
   };
 }
 
+/** Whether a job follows settings of which it does not say yet what it has. */
+export function awaitsSettings(job: AnyObject): boolean {
+  const { update, template } = job['spec'] as Job['spec'];
+  const pins = pinsOf(template.metadata);
+  return update.follow === 'settings' && settingsOf(template.spec).some((name) => !pins.has(name));
+}
+
+export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean {
+  const specOf = (job: AnyObject): string => canonicalJson(withSettingsApart(job)['spec']);
+  return specOf(one) === specOf(other);
+}
+
 export interface SettingsBack {
   /** Annotations of the job, so that it does not follow what it brings itself. */
   annotations: Record<string, string>;

@@ -9,7 +9,12 @@ import { type Condition, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import type { CommandFunction } from '../command.ts';
-import { type SettingsBack, settingsBack } from '../jobs/job-settings.ts';
+import {
+  awaitsSettings,
+  differInSettingsAlone,
+  type SettingsBack,
+  settingsBack,
+} from '../jobs/job-settings.ts';
 import { changeLine, changesBetween } from '../objects/object-changes.ts';
 import { type Located, namedObjects } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
@@ -96,7 +101,13 @@ function versionOf({ metadata: { generation } }: AnyObject): string {
 
 /** How it went with a version, as its conditions had it last. */
 function endOf(object: AnyObject): string[] {
-  const { conditions = [] } = (object['status'] ?? {}) as { conditions?: Condition[] };
+  const { generation } = object.metadata;
+  const { conditions = [], observedGeneration } = (object['status'] ?? {}) as {
+    conditions?: Condition[];
+    observedGeneration?: number;
+  };
+  // It was replaced before anybody had judged it: they are those of the version before.
+  if (observedGeneration && observedGeneration !== generation) return [];
   if (isConditionTrue(conditions, 'Failed')) return ['which failed'];
   if (isConditionTrue(conditions, 'Stalled')) return ['which got stuck'];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'False')
@@ -162,10 +173,11 @@ async function undoOne(client: Client, located: Located, toRevision: string | un
   if (!earlier) throw new ApiError('NotFound', `no earlier version of ${nameOf(located)} is remembered`);
   if (!earlier.object)
     throw new ApiError('Conflict', `its last change made ${nameOf(located)}: gantry delete takes that back`);
-  const { status: _status, metadata, ...content } = earlier.object;
-  const { name, namespace, labels, ownerReferences } = metadata;
   const isJob = located.resource.kind === Job.kind && located.resource.group === Job.group;
-  const back = isJob ? await settingsBack(client, earlier.object) : undefined;
+  const wanted = isJob ? await asItRan(client, located, earlier.object) : earlier.object;
+  const { status: _status, metadata, ...content } = wanted;
+  const { name, namespace, labels, ownerReferences } = metadata;
+  const back = isJob ? await settingsBack(client, wanted) : undefined;
   const annotations = back ? { ...metadata.annotations, ...back.annotations } : metadata.annotations;
   const together = back && back.told.length > 0 ? `, with ${back.told.join(', ')}` : '';
   const { resource } = located;
@@ -177,8 +189,18 @@ async function undoOne(client: Client, located: Located, toRevision: string | un
   }
   const restored = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };
   await write(client, { verb: 'update', resource, object: restored }, back);
-  const change = changeText(now, earlier.object);
+  const change = changeText(now, wanted);
   return change === '' && together === '' ? 'is as it was then' : `changed back: ${change}${together}`;
+}
+
+/** Which settings a job has, the cluster writes into it after the person: then the next version is the one that ran. */
+async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
+  if (!awaitsSettings(job)) return job;
+  const { uid, generation = 0 } = job.metadata;
+  for await (const { object } of versionsOf(client, located))
+    if (object?.metadata.uid === uid && object?.metadata.generation === generation + 1)
+      return differInSettingsAlone(job, object) ? object : job;
+  return job;
 }
 
 /** With the settings that it had: all or nothing. */

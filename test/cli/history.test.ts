@@ -231,3 +231,55 @@ test('of a job that follows its settings, history names them, and undo brings th
   expect((await client.get(ConfigMap, conf)).data).toEqual({ level: 'info' });
   expect((await client.get(Job, key)).spec.template.metadata).toEqual(before.metadata);
 });
+
+test('undo to the version that a person wrote brings back the settings that it then ran with', async () => {
+  const { client } = line.cluster;
+  const [job, conf] = [
+    { namespace: 'default', name: 'shop' },
+    { namespace: 'default', name: 'shop-conf' },
+  ];
+  const first = await client.create(ConfigMap, { metadata: conf, data: { level: 'info' } });
+  const container = { name: 'main', command: ['ls'], envFrom: [{ configMapRef: { name: conf.name } }] };
+  const template = { spec: { containers: [container] } };
+  await client.create(Job, {
+    metadata: job,
+    spec: { type: 'Service', update: { follow: 'settings' }, template },
+  });
+  // As the job controller writes it.
+  const follow = ({ metadata }: ConfigMap) => {
+    const annotations = {
+      'gantry.dev/settings': `configmap/shop-conf@${metadata.resourceVersion}@2030-01-01T10:00:00Z`,
+    };
+    return client.patch(Job, job, {
+      type: 'merge',
+      body: { spec: { template: { metadata: { annotations } } } },
+    });
+  };
+  const ran = await follow(first);
+  await follow(await client.patch(ConfigMap, conf, { type: 'merge', body: { data: { level: 'debug' } } }));
+  expect((await line.gantry('undo job/shop --to v1')).out).toContain('with configmap/shop-conf as of');
+  expect((await client.get(ConfigMap, conf)).data).toEqual({ level: 'info' });
+  expect((await client.get(Job, job)).spec).toEqual(ran.spec);
+});
+
+test('a version that was replaced before it was judged is not said to have got stuck like the one before', async () => {
+  const { client } = line.cluster;
+  const job = { namespace: 'default', name: 'judged' };
+  const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
+  await client.create(Job, { metadata: job, spec: { type: 'Service', template } });
+  const stalled = {
+    type: 'Stalled',
+    status: 'True',
+    reason: 'Late',
+    lastTransitionTime: '2030-01-01T10:00:00Z',
+  };
+  const status = { observedGeneration: 1, conditions: [stalled] };
+  await client.patch(Job, job, { type: 'merge', body: { status } }, { subresource: 'status' });
+  for (const replicas of [2, 3])
+    await client.patch(Job, job, { type: 'merge', body: { spec: { replicas } } });
+  expect(await changesOf('job/judged')).toEqual([
+    'spec.replicas: 2 → 3',
+    'spec.replicas: 1 → 2',
+    'created, which got stuck',
+  ]);
+});
