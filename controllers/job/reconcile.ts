@@ -10,6 +10,7 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, Job, Node, PersistentVolumeClaim, Secret, Task } from '../../api/kinds/resources.ts';
 import { type ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
+import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import {
   type ControllerDefinition,
@@ -159,6 +160,7 @@ async function conclude(
     // A Job of batch/v1 says so itself, and both are called job/NAME in a list of events.
     if (written && !isFinished(job) && isFinished({ status }) && !workloadOf(job))
       reportEnd({ ...job, status }, events);
+    if (written && !stuckBy(job)) reportStuck(written, events);
   }
   return requeueAfterMs === undefined ? undefined : { requeueAfterMs };
 }
@@ -180,4 +182,15 @@ function reportEnd(job: Job, events: ReconcileContext['events']): void {
   const message = end?.message ?? '';
   if (end?.type === 'Complete') events.record(job, { type: 'Normal', reason: 'JobComplete', message });
   else events.record(job, { type: 'Warning', reason: end?.reason ?? 'Failed', message });
+}
+
+function stuckBy({ status }: Job): Condition | undefined {
+  const progressing = conditionOf(status.conditions, 'Progressing');
+  return progressing?.status === 'False' ? progressing : undefined;
+}
+
+/** The condition goes with the next update; who asks in the morning has the timeline, which is made of events. */
+function reportStuck(job: Job, events: ReconcileContext['events']): void {
+  const stuck = stuckBy(job);
+  if (stuck) events.record(job, { type: 'Warning', reason: 'Stuck', message: stuck.message ?? '' });
 }

@@ -80,7 +80,11 @@ export class ImagePuller {
     const isAllowed = here && (await this.#mayUse(here.digest, name, request));
     const known = await lookUp(directory, normal);
     const policy = request.policy ?? defaultPullPolicy(name, known);
-    if (policy === 'Never' && !isAllowed) return this.#wait('ErrImageNeverPull', neverMessage(normal, here));
+    if (policy === 'Never' && !isAllowed) {
+      const message = neverMessage(normal, here);
+      request.onEvent('Warning', 'ErrImageNeverPull', message);
+      return this.#wait('ErrImageNeverPull', message);
+    }
     if (here && isAllowed && policy !== 'Always') {
       this.#pulls.delete(request.owner);
       await touchImage(directory, here.digest, clock.now());

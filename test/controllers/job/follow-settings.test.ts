@@ -1,6 +1,15 @@
 /** Jobs with `update.follow: settings`, on the real API server: which tasks have which content, and how people go back. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ConfigMap, Deployment, Job, Role, RoleBinding, Secret, Task } from '../../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  Deployment,
+  Event,
+  Job,
+  Role,
+  RoleBinding,
+  Secret,
+  Task,
+} from '../../../api/kinds/resources.ts';
 import { pinsOf, settingsAnnotation } from '../../../api/kinds/storage/task-settings.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { settingsBack } from '../../../cli/jobs/job-settings.ts';
@@ -94,6 +103,20 @@ test('an update that gets stuck by a setting goes back to the former content, an
   });
   await change('good');
   await soon(async () => expect((await plane.client.get(Job, key('web'))).spec.template).not.toEqual(before));
+});
+
+test('an update that gets stuck says so in an event, which the timeline keeps', async () => {
+  await createJob('web', { progressDeadlineSeconds: 1 }, 1);
+  await soon(async () => {
+    const { items } = await plane.client.list(Event, { namespace: 'default' });
+    expect(items.filter(({ reason }) => reason === 'Stuck')).toMatchObject([
+      {
+        type: 'Warning',
+        involvedObject: { name: 'web' },
+        message: expect.stringContaining('No step forward'),
+      },
+    ]);
+  });
 });
 
 test('going back brings the settings of then, in one transaction, and says who else has them', async () => {

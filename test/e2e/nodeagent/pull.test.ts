@@ -268,6 +268,15 @@ describe('pulling', () => {
 });
 
 describe('an image on the node', () => {
+  it('that is missing and may not be pulled is told in an event', async () => {
+    const told: string[] = [];
+    await outcome(pullerFor(), {
+      policy: 'Never',
+      onEvent: (type, reason) => void told.push(`${type} ${reason}`),
+    });
+    expect(told).toEqual(['Warning ErrImageNeverPull']);
+  });
+
   it('that is private is used by no task that shows no login for it', async () => {
     const puller = pullerFor();
     const none = async (): Promise<Credential[]> => [];
