@@ -143,7 +143,7 @@ export const machineRows: readonly CommandRow[] = [
       {
         flags: '--load-balancer-addresses <list>',
         description:
-          'which services of type LoadBalancer get one of, on the link of the machines: 192.168.1.200-192.168.1.250',
+          'which services of type LoadBalancer get one of, on the link of the machines: 192.168.1.200-192.168.1.250,2001:db8::100/120',
       },
       {
         flags: '--acme-directory <url>',

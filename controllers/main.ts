@@ -63,7 +63,7 @@ const flags = new Command(component)
   )
   .option(
     '--load-balancer-addresses <first-last,range,…>',
-    'which services of type LoadBalancer get one of, such as 192.168.1.200-192.168.1.250,10.9.0.0/28',
+    'which services of type LoadBalancer get one of, such as 192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120',
   )
   .option(
     '--store-signing-cert-file <file>',

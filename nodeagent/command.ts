@@ -19,7 +19,9 @@ export interface CommandOutcome {
 
 export interface CommandOptions {
   cwd?: string;
-  input?: string;
+  input?: string | Buffer;
+  /** Of the output; `latin1` keeps every byte. */
+  encoding?: 'utf8' | 'latin1';
   /** Default: a minute; 0: none. */
   timeoutMs?: number;
   signal?: AbortSignal;
@@ -33,11 +35,11 @@ const maxOutputBytes = 64 * 2 ** 20;
 export function tryCommand(
   command: string,
   args: readonly string[],
-  { cwd, input, timeoutMs = 60_000, signal, env = toolEnvironment }: CommandOptions = {},
+  { cwd, input, encoding = 'utf8', timeoutMs = 60_000, signal, env = toolEnvironment }: CommandOptions = {},
 ): Promise<CommandOutcome> {
   return new Promise((resolve) => {
     const limits = { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: maxOutputBytes } as const;
-    const options = { cwd, env, signal, ...limits };
+    const options = { cwd, env, signal, encoding, ...limits };
     const child = execFile(command, args, options, (error, stdout, stderr) => {
       const exitCode = error ? error.code : 0;
       const why = error?.killed ? `ended after ${timeoutMs} ms` : (error?.message ?? '');

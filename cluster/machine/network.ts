@@ -77,8 +77,8 @@ export function ipv6AddressOf({ prefix }: Bridge, last: number): string | undefi
 }
 
 /** For services of type LoadBalancer: no node has one of these (planNode). */
-export function balancerAddresses({ subnet }: Pick<Bridge, 'subnet'>): string {
-  return `${subnet}.200-${subnet}.249`;
+export function balancerAddresses({ subnet, prefix }: Pick<Bridge, 'subnet' | 'prefix'>): string {
+  return `${subnet}.200-${subnet}.249${prefix ? `,${prefix}::200-${prefix}::249` : ''}`;
 }
 
 export async function ensureBridge(bridge: Bridge): Promise<void> {

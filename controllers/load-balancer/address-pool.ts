@@ -3,6 +3,7 @@ import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import {
   type AddressRange,
   addressText,
+  type Family,
   isInRange,
   parseRange,
   rangeFamily,
@@ -11,7 +12,7 @@ import {
 
 export type AddressPool = readonly AddressRange[];
 
-/** `192.168.1.200-192.168.1.250,10.9.0.0/28`. Throws ApiError BadRequest. */
+/** `192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120`. Throws ApiError BadRequest. */
 export function parsePool(text: string): AddressPool {
   const parts = text.split(',').map((part) => part.trim());
   return parts.filter((part) => part !== '').map(parsePart);
@@ -28,15 +29,13 @@ export function poolOfFlag(text: string | undefined): AddressPool | undefined {
 
 function parsePart(text: string): AddressRange {
   if (text.includes('/')) {
-    const range = parseRange(text);
-    if (rangeFamily(range) !== 4) return refuse(text);
-    const { base, size } = range;
+    const { base, size } = parseRange(text);
     // The network's own name and its broadcast address are nobody's.
     return size > 2n ? { base: base + 1n, size: size - 2n } : { base, size };
   }
   const [first = '', last = first, ...rest] = text.split('-').map((end) => end.trim());
   const [from, to] = [rangeOfAddress(first), rangeOfAddress(last)];
-  const isSpan = from && to && rest.length === 0 && [from, to].every((each) => rangeFamily(each) === 4);
+  const isSpan = from && to && rest.length === 0 && rangeFamily(from) === rangeFamily(to);
   if (isSpan && from.base <= to.base) return { base: from.base, size: to.base - from.base + 1n };
   return refuse(text);
 }
@@ -44,12 +43,16 @@ function parsePart(text: string): AddressRange {
 function refuse(text: string): never {
   throw new ApiError(
     'BadRequest',
-    `${JSON.stringify(text)} is no IPv4 addresses such as 192.168.1.200-192.168.1.250 or 10.9.0.0/28`,
+    `${JSON.stringify(text)} is no addresses such as 192.168.1.200-192.168.1.250, 10.9.0.0/28 or 2001:db8::100/120`,
   );
 }
 
 export function isInPool(pool: AddressPool, address: string): boolean {
   return pool.some((range) => isInRange(range, address));
+}
+
+export function partOfFamily(pool: AddressPool, family: Family): AddressPool {
+  return pool.filter((range) => rangeFamily(range) === family);
 }
 
 /** The first that is not taken; undefined when all are. */

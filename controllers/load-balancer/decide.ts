@@ -1,20 +1,28 @@
 /**
- * Which address each service of type LoadBalancer has, and which node answers for it on its link. Pure.
+ * Which addresses each service of type LoadBalancer has, one for each of its IP families, and which node answers for them. Pure.
  *
  * An address stays with its service, also when the pool shrinks, and with its node, as long as that can answer; otherwise
  * nodes are chosen by a digest of both, which spreads addresses over them.
  */
 import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../api/kinds/resources.ts';
 import {
-  allottedAddress,
+  allottedAddresses,
   answeringNodeAnnotation,
   balancedAddresses,
   ownBalancerClass,
 } from '../../api/kinds/services/load-balancer.ts';
-import { type AddressRange, isInRange } from '../../api/meta/ip-address.ts';
+import {
+  type AddressRange,
+  canonicalAddress,
+  type Family,
+  familyNames,
+  familyOf,
+  isInRange,
+} from '../../api/meta/ip-address.ts';
 import { byAge } from '../by-age.ts';
-import { type AddressPool, freeAddress, isInPool } from './address-pool.ts';
+import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
 
 /** One that lives, and may answer. */
 export interface AnsweringNode {
@@ -36,26 +44,26 @@ export interface BalancerView {
 
 /** What is to change of a service. */
 export type BalancerStep =
-  | { type: 'balance'; service: Service; address: string; node: string | undefined }
+  | { type: 'balance'; service: Service; addresses: string[]; node: string | undefined }
   | { type: 'release'; service: Service }
   | { type: 'wait'; service: Service; message: string };
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
   // One that is no load balancer any more has its address until it is released.
-  const had = view.services.flatMap((each) => [...balancedAddresses(each), allottedAddress(each) ?? []]);
-  const taken = new Set([...view.nodeAddresses, ...had.flat()]);
+  const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allottedAddresses(each)]);
+  const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
   return [...view.services].sort(byAge).flatMap((service): BalancerStep[] => {
-    const address = allottedAddress(service);
-    if (!isOurs(service)) return address === undefined ? [] : [{ type: 'release', service }];
-    const { loadBalancerIP: wish } = service.spec;
-    const kept = wish && wish !== address ? undefined : address;
-    const found = kept ?? newAddress(view.pool, taken, wish);
-    if (typeof found !== 'string')
-      return address === undefined ? [{ type: 'wait', service, ...found }] : [{ type: 'release', service }];
-    taken.add(found);
-    const node = chooseNode(service, found, view);
-    const isSame = found === address && node === service.metadata.annotations?.[answeringNodeAnnotation];
-    return isSame ? [] : [{ type: 'balance', service, address: found, node }];
+    const before = allottedAddresses(service);
+    if (!isOurs(service)) return before.length === 0 ? [] : [{ type: 'release', service }];
+    const { addresses, message } = addressesFor(service, view.pool ?? [], taken);
+    const waiting: BalancerStep[] = message === undefined ? [] : [{ type: 'wait', service, message }];
+    if (addresses.length === 0) return before.length === 0 ? waiting : [{ type: 'release', service }];
+    for (const address of addresses) taken.add(address);
+    const node = chooseNode(service, addresses, view);
+    const isSame =
+      isDeepStrictEqual(addresses, before) &&
+      node === service.metadata.annotations?.[answeringNodeAnnotation];
+    return isSame ? waiting : [{ type: 'balance', service, addresses, node }, ...waiting];
   });
 }
 
@@ -64,42 +72,72 @@ function isOurs(service: Service): boolean {
   const { spec, status, metadata } = service;
   if (spec.type !== 'LoadBalancer' || metadata.deletionTimestamp !== undefined) return false;
   if (spec.loadBalancerClass) return spec.loadBalancerClass === ownBalancerClass;
-  return allottedAddress(service) !== undefined || (status.loadBalancer?.ingress ?? []).length === 0;
+  return allottedAddresses(service).length > 0 || (status.loadBalancer?.ingress ?? []).length === 0;
 }
 
-function newAddress(
-  pool: AddressPool | undefined,
+/** `message`: why it lacks one. Who cannot have the address that it asks for has none. */
+function addressesFor(
+  service: Service,
+  pool: AddressPool,
   taken: ReadonlySet<string>,
-  wish: string | undefined,
-): string | { message: string } {
-  if (!pool?.length)
-    return {
-      message: 'the cluster has no addresses for load balancers: say which (--load-balancer-addresses)',
-    };
-  if (wish && !isInPool(pool, wish))
-    return { message: `spec.loadBalancerIP: ${wish} is not among the addresses for load balancers` };
-  if (wish && taken.has(wish)) return { message: `spec.loadBalancerIP: ${wish} is taken` };
-  return (
-    wish ||
-    freeAddress(pool, taken) || {
-      message: 'all addresses for load balancers are taken (--load-balancer-addresses)',
-    }
+): { addresses: string[]; message?: string } {
+  const { loadBalancerIP, ipFamilies = ['IPv4'], ipFamilyPolicy } = service.spec;
+  const families = ipFamilies.map((name): Family => (name === 'IPv6' ? 6 : 4));
+  const own = allottedAddresses(service).filter((each) =>
+    families.some((family) => family === familyOf(each)),
   );
+  const wish = loadBalancerIP ? canonicalAddress(loadBalancerIP) : undefined;
+  const refusal =
+    wish === undefined || own.includes(wish) ? undefined : whyNot(wish, { pool, taken, families });
+  if (refusal) return { addresses: [], message: refusal };
+  const found = new Map(own.map((address) => [familyOf(address), address]));
+  if (wish) found.set(familyOf(wish), wish);
+  for (const family of families.filter((each) => !found.has(each))) {
+    const address = freeAddress(partOfFamily(pool, family), taken);
+    if (address) found.set(family, address);
+  }
+  const addresses = [...found.values()];
+  const mayLack = (family: Family): boolean =>
+    addresses.length > 0 && ipFamilyPolicy === 'PreferDualStack' && partOfFamily(pool, family).length === 0;
+  const lacking = families.find((family) => !found.has(family) && !mayLack(family));
+  return lacking ? { addresses, message: whyNone(pool, lacking) } : { addresses };
 }
 
-/** Undefined when no node that could is on the address's link. */
+function whyNot(
+  wish: string,
+  { pool, taken, families }: { pool: AddressPool; taken: ReadonlySet<string>; families: readonly Family[] },
+): string | undefined {
+  if (pool.length === 0) return whyNone(pool, 4);
+  if (!isInPool(pool, wish))
+    return `spec.loadBalancerIP: ${wish} is not among the addresses for load balancers`;
+  if (!families.some((family) => family === familyOf(wish)))
+    return `spec.loadBalancerIP: ${wish} is of none of the service's ipFamilies`;
+  return taken.has(wish) ? `spec.loadBalancerIP: ${wish} is taken` : undefined;
+}
+
+function whyNone(pool: AddressPool, family: Family): string {
+  const { length } = partOfFamily(pool, family);
+  const which = length === pool.length ? 'addresses' : `${familyNames[family]} addresses`;
+  return length === 0
+    ? `the cluster has no ${which} for load balancers: say which (--load-balancer-addresses)`
+    : `all ${which} for load balancers are taken (--load-balancer-addresses)`;
+}
+
+/** One that is on the links of most of the addresses; undefined when no node that could is on any. */
 function chooseNode(
   service: Service,
-  address: string,
+  addresses: readonly string[],
   { nodes, endpointNodes }: Pick<BalancerView, 'nodes' | 'endpointNodes'>,
 ): string | undefined {
   const near = service.spec.externalTrafficPolicy === 'Local' ? endpointNodes(service) : undefined;
-  const able = nodes
-    .filter(({ name, links }) => links.some((link) => isInRange(link, address)) && (near?.has(name) ?? true))
-    .map(({ name }) => name);
+  const reach = ({ links }: AnsweringNode): number =>
+    addresses.filter((address) => links.some((link) => isInRange(link, address))).length;
+  const allowed = nodes.filter(({ name }) => near?.has(name) ?? true);
+  const most = allowed.reduce((count, node) => Math.max(count, reach(node)), 1);
+  const able = allowed.filter((node) => reach(node) === most).map(({ name }) => name);
   const before = service.metadata.annotations?.[answeringNodeAnnotation];
   if (before !== undefined && able.includes(before)) return before;
-  const rank = (name: string): string => createHash('sha256').update(`${name} ${address}`).digest('hex');
+  const rank = (name: string): string => createHash('sha256').update(`${name} ${addresses[0]}`).digest('hex');
   return able
     .map((name) => ({ name, rank: rank(name) }))
     .sort((left, right) => (left.rank < right.rank ? -1 : 1))[0]?.name;

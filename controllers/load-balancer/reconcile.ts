@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, EndpointSlice, Lease, Node, Service } from '../../api/kinds/resources.ts';
 import {
-  allottedAddress,
+  allottedAddresses,
   answeringNodeAnnotation,
   balanced,
   poolRecord,
@@ -36,7 +36,7 @@ export const loadBalancerController = (given?: AddressPool) => {
   const told = new Map<string, string>();
   const toEverything = () => [everything];
   const isBalanced = (service: Service | undefined): boolean =>
-    service !== undefined && (service.spec.type === 'LoadBalancer' || allottedAddress(service) !== undefined);
+    service !== undefined && (service.spec.type === 'LoadBalancer' || allottedAddresses(service).length > 0);
   return controller(Service)
     .when(() => false)
     .watches(Service, toEverything, (change) =>
@@ -158,13 +158,14 @@ async function write(step: BalancerStep, context: ReconcileContext): Promise<voi
     await client.updateStatus(Service, released(service));
     return;
   }
-  const { address, node } = step;
+  const { addresses, node } = step;
   const before = service.metadata.annotations?.[answeringNodeAnnotation];
   if (before !== undefined && before !== node && (await hasSpoken(before, context))) return;
-  await client.updateStatus(Service, balanced(service, { address, node }, clock.now()));
-  if (allottedAddress(service) !== address)
+  await client.updateStatus(Service, balanced(service, { addresses, node }, clock.now()));
+  for (const address of addresses.filter((each) => !allottedAddresses(service).includes(each)))
     events.record(service, { type: 'Normal', reason: 'IPAllocated', message: `its address is ${address}` });
-  const message = node ? `node ${node} answers for ${address}` : whyNobodyAnswers(service, address);
+  const all = addresses.join(' and ');
+  const message = node ? `node ${node} answers for ${all}` : whyNobodyAnswers(service, all);
   events.record(service, { type: node ? 'Normal' : 'Warning', reason: 'NodeAssigned', message });
 }
 

@@ -59,7 +59,7 @@ export class ServiceProxy {
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
   readonly #waker: Waker;
-  readonly #healthDoors: HealthDoors;
+  readonly #healthDoors: readonly HealthDoors[];
   readonly #tables: readonly FamilyTable[];
 
   constructor(options: ServiceProxyOptions) {
@@ -72,7 +72,7 @@ export class ServiceProxy {
     this.#demand = new Demand({ client, clock, logger });
     const demand = (jobs: readonly string[]) => this.#demand.tell(jobs);
     this.#waker = new Waker({ nodeAddresses, demand, isAllowed, clock, logger });
-    this.#healthDoors = new HealthDoors({ ...options, nodeAddress: nodeAddresses[0] ?? '' });
+    this.#healthDoors = nodeAddresses.map((nodeAddress) => new HealthDoors({ ...options, nodeAddress }));
     this.#loop = new Loop({ name: 'service-proxy', step: () => this.#apply(), intervalMs, clock, logger });
     this.#routes = new Loop({
       name: 'service-routes',
@@ -102,7 +102,7 @@ export class ServiceProxy {
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#routes.stop(), this.#demand.stop()]);
     this.#waker.stop();
-    this.#healthDoors.stop();
+    for (const doors of this.#healthDoors) doors.stop();
   }
 
   async #apply(): Promise<void> {
@@ -131,7 +131,7 @@ export class ServiceProxy {
         this.#options.logger.warn({ err: error, family }, 'services have addresses that lead nowhere here');
       }
     }
-    await this.#healthDoors.follow(services, slicesOf);
+    for (const doors of this.#healthDoors) await doors.follow(services, slicesOf);
   }
 
   async #follow(

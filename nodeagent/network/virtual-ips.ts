@@ -5,7 +5,7 @@
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
-import { allottedAddress, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
+import { allottedAddresses, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
 import { wakesAnnotation } from '../../api/kinds/services/service-labels.ts';
 import {
   canonicalAddress,
@@ -111,11 +111,13 @@ function nodePortRules(
 function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): ServicePortRule[] {
   const { metadata, spec } = service;
   const { ports = [], externalTrafficPolicy, loadBalancerSourceRanges = [], ipFamilies = ['IPv4'] } = spec;
-  const balanced = balancedAddresses(service);
-  const others = externalAddresses(service).filter((each) => {
-    const family = familyOf(each);
-    return family !== undefined && ipFamilies.includes(familyNames[family]) && !balanced.includes(each);
-  });
+  const isOfFamily = (address: string): boolean => {
+    const family = familyOf(address);
+    return family !== undefined && ipFamilies.includes(familyNames[family]);
+  };
+  // Somebody else's balancer may lead from one family to the other.
+  const balanced = balancedAddresses(service).filter(isOfFamily);
+  const others = externalAddresses(service).filter((each) => isOfFamily(each) && !balanced.includes(each));
   if (balanced.length + others.length === 0) return [];
   const slices = slicesOf(metadata.namespace ?? '', metadata.name);
   const waking = wakesOf({ metadata });
@@ -135,7 +137,7 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
         ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
         ...(externalTrafficPolicy === 'Local' ? { outside: near } : {}),
         ...(isRestricted ? { sources: sourcesOf(address) } : {}),
-        ...(address === allottedAddress(service) ? { isAllotted: true } : {}),
+        ...(allottedAddresses(service).includes(address) ? { isAllotted: true } : {}),
       };
     }),
   );

@@ -7,7 +7,7 @@
 
 import type { Cause } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import { isIpAddress, isNetwork } from '../../meta/ip-address.ts';
+import { canonicalAddress, familyOf, isNetwork } from '../../meta/ip-address.ts';
 import type { Claim } from '../define-kind.ts';
 import { systemNamespace } from '../names.ts';
 import type { Service } from './service-schema.ts';
@@ -18,7 +18,7 @@ export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balan
 /** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
 export const allottedCondition = 'gantry.dev/AddressAllotted';
 
-/** Annotation of such a service: the node that answers for the address on its link. */
+/** Annotation of such a service: the node that answers for its addresses on their link. */
 export const answeringNodeAnnotation = 'gantry.dev/answering-node';
 
 /** `spec.loadBalancerClass` of services that are to have an address from the pool; so have those without a class. */
@@ -33,10 +33,11 @@ export const answersForSeconds = 5;
 
 type Balanced = Pick<Service, 'status'>;
 
-/** Undefined when it has none, or one of another balancer. */
-export function allottedAddress({ status }: Balanced): string | undefined {
+/** One, or one of each IP family; none when it has those of another balancer. */
+export function allottedAddresses({ status }: Balanced): string[] {
   const isOwn = status.conditions?.some(({ type }) => type === allottedCondition);
-  return isOwn ? status.loadBalancer?.ingress?.[0]?.ip : undefined;
+  const ingress = isOwn ? (status.loadBalancer?.ingress ?? []) : [];
+  return ingress.slice(0, 2).flatMap(({ ip }) => (ip ? [canonicalAddress(ip)] : []));
 }
 
 /** Addresses at which nodes take connections for it, whoever balances; not where a proxy of theirs does (`ipMode: Proxy`). */
@@ -44,16 +45,17 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
   if (spec.type !== 'LoadBalancer') return [];
   const ingress = status.loadBalancer?.ingress ?? [];
   return ingress.flatMap(({ ip = '', ipMode = 'VIP' }) =>
-    ipMode === 'VIP' && isIpAddress(ip, 4) ? [ip] : [],
+    ipMode === 'VIP' && familyOf(ip) !== undefined ? [canonicalAddress(ip)] : [],
   );
 }
 
 /** Other balancers may well give one address to several services. */
 export function allottedClaims(service: Partial<Balanced>): Claim[] {
-  const address = service.status && allottedAddress({ status: service.status });
-  return address === undefined
-    ? []
-    : [{ key: `load-balancer-addresses/${address}`, field: 'status.loadBalancer.ingress[0].ip' }];
+  const addresses = service.status ? allottedAddresses({ status: service.status }) : [];
+  return addresses.map((address, index) => ({
+    key: `load-balancer-addresses/${address}`,
+    field: `status.loadBalancer.ingress[${index}].ip`,
+  }));
 }
 
 /** What was there before somebody looked at it stays as it is. */
@@ -73,10 +75,10 @@ export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service)
   return causes;
 }
 
-/** The service with this address; `node`: who answers for it, if anybody does. */
+/** The service with these addresses; `node`: who answers for them, if anybody does. */
 export function balanced(
   service: Service,
-  { address, node }: { address: string; node: string | undefined },
+  { addresses, node }: { addresses: readonly string[]; node: string | undefined },
   nowMs: number,
 ): Service {
   const { conditions, ...status } = service.status;
@@ -84,14 +86,14 @@ export function balanced(
     type: allottedCondition,
     status: 'True',
     reason: 'FromPool',
-    message: `${address} is of the cluster's own pool`,
+    message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} of the cluster's own pool`,
   } as const;
   return {
     ...service,
     metadata: withAnswering(service, node),
     status: {
       ...status,
-      loadBalancer: { ingress: [{ ip: address, ipMode: 'VIP' }] },
+      loadBalancer: { ingress: addresses.map((ip) => ({ ip, ipMode: 'VIP' })) },
       conditions: withCondition(conditions, condition, nowMs),
     },
   };

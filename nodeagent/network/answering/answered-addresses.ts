@@ -1,6 +1,6 @@
 /**
  * Answers on the links of this machine for addresses of load balancers that this node was chosen for (controllers/load-balancer):
- * the kernel has them, for a few seconds at a time, and answers whoever asks (ARP). What becomes of their packets is up to the
+ * the kernel has them, for a few seconds at a time, and answers whoever asks (ARP, NDP). What becomes of their packets is up to the
  * rules of services, which every node has.
  *
  * Invariant: an address is had no longer than an agent lives that renews it. When this one ends or is frozen, the kernel takes
@@ -11,15 +11,16 @@
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
-  allottedAddress,
+  allottedAddresses,
   answeringNodeAnnotation,
   answersForSeconds,
 } from '../../../api/kinds/services/load-balancer.ts';
 import type { Clock } from '../../../api/meta/clock.ts';
-import { isIpAddress } from '../../../api/meta/ip-address.ts';
+import { familyOf } from '../../../api/meta/ip-address.ts';
 import type { Logger } from '../../../api/meta/logger.ts';
 import { Loop } from '../../../api/meta/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
+import { familyWords } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';
 import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.ts';
 
@@ -34,6 +35,17 @@ export interface AnsweredAddressesOptions {
 const renewMs = (answersForSeconds * 1000) / 4;
 /** Where nothing is answered for, links are looked at now and then. */
 const idleMs = 30_000;
+
+/**
+ * How the kernel has an address. One of IPv6 is had at once, although the node before may have it for a moment longer, and is
+ * never preferred: the machine's own connections would come from it.
+ */
+const terms = {
+  4: `valid_lft ${answersForSeconds} preferred_lft ${answersForSeconds}`,
+  6: `valid_lft ${answersForSeconds} preferred_lft 0 nodad noprefixroute`,
+} as const;
+
+const alone = (address: string): string => `${address}/${familyWords(address).bits}`;
 
 export class AnsweredAddresses {
   readonly #options: AnsweredAddressesOptions;
@@ -96,13 +108,13 @@ export class AnsweredAddresses {
     const own = data
       .services()
       .filter(({ metadata }) => metadata.annotations?.[answeringNodeAnnotation] === node);
-    const addresses = own.map(allottedAddress).filter((address) => address !== undefined);
-    return [...new Set(addresses.filter((address) => isIpAddress(address, 4)))];
+    const addresses = own.flatMap(allottedAddresses);
+    return [...new Set(addresses.filter((address) => familyOf(address) !== undefined))];
   }
 
   async #step(): Promise<number> {
     const networks = linkNetworks(
-      JSON.parse(await runCommand('ip', ['-json', '-4', 'address', 'show'])) as KernelLink[],
+      JSON.parse(await runCommand('ip', ['-json', 'address', 'show'])) as KernelLink[],
     );
     const wanted = this.#wanted().flatMap((address) => {
       const device = deviceOf(networks, address);
@@ -128,11 +140,11 @@ export class AnsweredAddresses {
   async #have(held: ReadonlyMap<string, string>): Promise<void> {
     const before = this.#held;
     const gone = [...before].filter(([address, device]) => held.get(address) !== device);
-    const lifetime = `valid_lft ${answersForSeconds} preferred_lft ${answersForSeconds}`;
     for (const [address, device] of gone)
-      await tryCommand('ip', ['address', 'delete', `${address}/32`, 'dev', device]);
+      await tryCommand('ip', ['address', 'delete', alone(address), 'dev', device]);
     const lines = [...held].map(
-      ([address, device]) => `address replace ${address}/32 dev ${device} ${lifetime}\n`,
+      ([address, device]) =>
+        `address replace ${alone(address)} dev ${device} ${terms[familyWords(address).family]}\n`,
     );
     if (lines.length > 0) await runCommand('ip', ['-batch', '-'], { input: lines.join('') });
     this.#held = held;

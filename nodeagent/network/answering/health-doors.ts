@@ -8,9 +8,11 @@ import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { hasHealthPort } from '../../../api/kinds/services/node-ports.ts';
 import type { Logger } from '../../../api/meta/logger.ts';
 import { isReady } from '../../dns/zone.ts';
+import { familyWords, ofFamily } from '../ip-family.ts';
 
 export interface HealthDoorsOptions {
   node: string;
+  /** One of the node's: a node with two has doors at each. */
   nodeAddress: string;
   logger: Logger;
 }
@@ -56,7 +58,9 @@ export class HealthDoors {
     const own = slices.flatMap(({ endpoints }) =>
       endpoints.filter((endpoint) => endpoint.nodeName === this.#options.node && isReady(endpoint)),
     );
-    return new Set(own.flatMap(({ addresses }) => addresses)).size;
+    const { family } = familyWords(this.#options.nodeAddress);
+    const addresses = own.flatMap((endpoint) => endpoint.addresses);
+    return new Set(ofFamily(addresses, family)).size;
   }
 
   async #open(port: number): Promise<Door | undefined> {

@@ -1,4 +1,4 @@
-/** The links of a machine, as `ip -json -4 address show` tells them. Pure. */
+/** The links of a machine, as `ip -json address show` tells them. Pure. */
 import { type AddressRange, isInRange, networkOf, rangeText } from '../../../api/meta/ip-address.ts';
 import { taskBridge } from '../service-table.ts';
 
@@ -19,7 +19,9 @@ export function linkNetworks(links: readonly KernelLink[]): LinkNetwork[] {
     if (!flags.includes('BROADCAST') || !flags.includes('UP') || device === taskBridge) return [];
     return addresses.flatMap(({ local, prefixlen = 32 }) => {
       const network = networkOf(`${local}/${prefixlen}`);
-      return network && network.size > 2n ? [{ device, network }] : [];
+      // Every link has the same one of these.
+      const isLinkLocal = /^fe80:/.test(local ?? '');
+      return network && network.size > 2n && !isLinkLocal ? [{ device, network }] : [];
     });
   });
 }

@@ -14,7 +14,7 @@ function service(name: string, spec: object = {}, status: object = {}): Service 
 }
 
 const having = (address: string, node: string | undefined, each: Service): Service =>
-  balanced(each, { address, node }, 0);
+  balanced(each, { addresses: address.split('+'), node }, 0);
 
 /** What becomes of each service: `address@node`, or why not. */
 function outcome(services: Service[], view: Partial<BalancerView> = {}): Record<string, string> {
@@ -27,7 +27,7 @@ function outcome(services: Service[], view: Partial<BalancerView> = {}): Record<
     steps.map((step) => [
       step.service.metadata.name,
       step.type === 'balance'
-        ? `${step.address}@${step.node}`
+        ? `${step.addresses.join('+')}@${step.node}`
         : step.type === 'wait'
           ? step.message
           : 'released',
@@ -108,6 +108,68 @@ describe('the address of a load balancer', () => {
   });
 });
 
+describe('with IPv6', () => {
+  const pool = parsePool('192.0.2.200-192.0.2.201,2001:db8::200');
+  const both = { name: 'both', links: [link, parseRange('2001:db8::/64')] };
+  const six = { ipFamilies: ['IPv6'] };
+  const dual = { ipFamilies: ['IPv4', 'IPv6'], ipFamilyPolicy: 'PreferDualStack' };
+  const four = parsePool('192.0.2.200');
+
+  test.each<[string, Service[], Partial<BalancerView>, Record<string, unknown>]>([
+    ['a service gets an address of its family', [service('a', six)], {}, { a: '2001:db8::200@both' }],
+    [
+      'a service of both families gets one of each, and a node that is on the links of both',
+      [having('192.0.2.200', 'n1', service('a', dual))],
+      {},
+      { a: '192.0.2.200+2001:db8::200@both' },
+    ],
+    [
+      'a node on the link of one address answers where no other can',
+      [service('a', dual)],
+      on('n1'),
+      { a: '192.0.2.200+2001:db8::200@n1' },
+    ],
+    [
+      'the second address goes with the second family',
+      [having('192.0.2.200+2001:db8::200', 'both', service('a'))],
+      {},
+      { a: '192.0.2.200@both' },
+    ],
+    [
+      'an address is asked for in any spelling, and the other family gets any',
+      [service('a', { ...dual, loadBalancerIP: '2001:DB8:0::0200' })],
+      {},
+      { a: '2001:db8::200+192.0.2.200@both' },
+    ],
+    [
+      'an address of another family is not given',
+      [service('a', { loadBalancerIP: '2001:db8::200' })],
+      {},
+      { a: expect.stringContaining('ipFamilies') },
+    ],
+    [
+      'who prefers both does with the family that the pool has',
+      [having('192.0.2.200', 'n1', service('a', dual))],
+      { pool: four },
+      {},
+    ],
+    [
+      'who requires both keeps the one it has, and is told of the other',
+      [having('192.0.2.200', 'n1', service('a', { ...dual, ipFamilyPolicy: 'RequireDualStack' }))],
+      { pool: four },
+      { a: expect.stringContaining('no IPv6 addresses') },
+    ],
+    [
+      'a family that is used up is named',
+      [service('a', six), service('aa', six)],
+      {},
+      { a: '2001:db8::200@both', aa: expect.stringContaining('all IPv6 addresses') },
+    ],
+  ])('%s', (_name, services, view, expected) => {
+    expect(outcome(services, { pool, nodes: [...nodes, both], ...view })).toEqual(expected);
+  });
+});
+
 describe('the node that answers for an address', () => {
   const held = having('192.0.2.200', 'n2', service('a'));
 
@@ -150,7 +212,8 @@ describe('addresses for load balancers', () => {
     '10.0.0.300',
     '10.0.0.9-10.0.0.1',
     '10.0.0.1-10.0.0.2-10.0.0.3',
-    'fd00::/64',
+    '10.0.0.1-fd00::1',
+    'fd00::1/64',
     '10.0.0.1/24',
     'none',
   ])('are not %s', (text) => {

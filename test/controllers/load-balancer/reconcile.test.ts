@@ -104,7 +104,7 @@ it('no two services have one address, whoever writes it', async () => {
   await expose('shop');
   await cluster.until(() => addressOf('shop'));
   const shop = await cluster.client.get(Service, at('shop'));
-  const same = balanced(shop, { address: (await addressOf('web')) ?? '', node: undefined }, 0);
+  const same = balanced(shop, { addresses: [(await addressOf('web')) ?? ''], node: undefined }, 0);
   await expect(cluster.client.updateStatus(Service, same)).rejects.toThrow('is already allocated');
   await cluster.client.delete(Service, at('web'));
   await cluster.client.updateStatus(Service, same);

@@ -14,6 +14,7 @@ import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';
 import { refuseServiceAddresses } from '../../../nodeagent/network/service-route.ts';
 import { TaskNetworks } from '../../../nodeagent/network/task-networks.ts';
+import { eventually } from '../../kit/eventually.ts';
 import { service, slice } from '../../nodeagent/dns/names.ts';
 
 const nodeAddress = '192.0.2.1';
@@ -155,24 +156,42 @@ for (const [name, client] of Object.entries({ 'who may': '192.0.2.100', 'who may
   answers[name] = await ask(outside, closed);
 }
 
-/** An address that this node is told to answer for, while another machine still does. */
-const contested = '192.0.2.210';
-await far('address', 'add', `${contested}/32`, 'dev', 'far');
+/** Addresses that this node is told to answer for, while another machine still does. */
+const contested = ['192.0.2.210', '2001:db8::210'] as const;
+await ip('address', 'add', '2001:db8::1/64', 'dev', 'eth0', 'nodad');
+await far('address', 'add', '2001:db8::9/64', 'dev', 'far', 'nodad');
+const rival = async (change: string): Promise<void> => {
+  await far('address', change, `${contested[0]}/32`, 'dev', 'far');
+  await far('address', change, `${contested[1]}/128`, 'dev', 'far', 'nodad');
+};
 const answering = {
   ...data,
   services: () => [
-    balanced(balancer('contested', contested, {}), { address: contested, node: options.node }, 0),
+    balanced(balancer('contested', contested[0], {}), { addresses: contested, node: options.node }, 0),
   ],
 };
-const answered = new AnsweredAddresses({ ...options, data: answering, clock: systemClock });
-const hasIt = async (): Promise<string> =>
-  (await ip('address', 'show', 'to', `${contested}/32`)).includes(contested) ? 'answers' : 'gives way';
-// No API server has heard of the node yet.
-await answered.start();
-answers['cut off, beside another'] = await hasIt();
-await answered.stop();
-answered.heard();
-await answered.start();
-answers['told to'] = await hasIt();
-await answered.stop();
+/** What an agent has after its first look. */
+async function answer({ isHeard }: { isHeard: boolean }): Promise<string> {
+  const answered = new AnsweredAddresses({ ...options, data: answering, clock: systemClock });
+  if (isHeard) answered.heard();
+  await answered.start();
+  const had = await ip('address', 'show');
+  await answered.stop();
+  return contested.map((address) => (had.includes(`${address}/`) ? 'answers' : 'gives way')).join(', ');
+}
+await rival('add');
+answers['cut off, beside another'] = await answer({ isHeard: false });
+answers['told to'] = await answer({ isHeard: true });
+await rival('delete');
+answers['cut off, alone'] = await answer({ isHeard: false });
+// The neighbour knows the address by a machine that is gone, and has no reason to ask again.
+const lost = '02:00:00:00:00:99';
+await far('neighbour', 'replace', contested[1], 'dev', 'far', 'lladdr', lost, 'nud', 'stale');
+await answer({ isHeard: true });
+answers['own source'] = await ip('route', 'get', '2001:db8::211');
+await eventually('the neighbour is told', async () =>
+  (await far('neighbour', 'show', contested[1])).includes(lost) ? undefined : true,
+);
+answers['known as'] = /lladdr (\S+)/.exec(await far('neighbour', 'show', contested[1]))?.[1] ?? 'nobody';
+answers['link'] = await ip('link', 'show', 'eth0');
 process.stdout.write(JSON.stringify({ answers, ledTo, ledOtherwise, tasks: [first, second, third] }));

@@ -59,8 +59,14 @@ describe('on a node without a default route, whose machine drops what it passes 
   });
 
   it('answers for the address of a load balancer, but not beside another machine while it is cut off', () => {
-    expect(seen.answers['cut off, beside another']).toBe('gives way');
-    expect(seen.answers['told to']).toBe('answers');
+    expect(seen.answers['cut off, beside another']).toBe('gives way, gives way');
+    expect(seen.answers['told to']).toBe('answers, answers');
+    expect(seen.answers['cut off, alone']).toBe('answers, answers');
+  });
+
+  it('tells the link of an IPv6 address that it takes over, and makes no connections from it', () => {
+    expect(seen.answers['link']).toContain(`link/ether ${seen.answers['known as']} `);
+    expect(seen.answers['own source']).toContain('src 2001:db8::1 ');
   });
 
   it('the address of a load balancer is open to those that the service names', () => {

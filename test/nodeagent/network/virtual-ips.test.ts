@@ -165,6 +165,27 @@ test.each<[string, object, string[]]>([
   expect(text).not.toMatch(/accept'|\} accept|192\.0\.2\.9/);
 });
 
+test('an IPv6 address of a load balancer has the ranges and endpoints of its family, if the service has that', () => {
+  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.200' }, { ip: '2001:DB8::200' }] } };
+  const spec = {
+    ...{ clusterIP: 'None', type: 'LoadBalancer', externalTrafficPolicy: 'Local' },
+    loadBalancerSourceRanges: ['10.0.0.0/8', '2001:db8:1::/48'],
+  };
+  const near = { addresses: ['fd88::1'], nodeName: 'n1' };
+  const rulesWith = (ipFamilies: string[]) =>
+    servicePortRules({
+      services: [{ ...service('web', { ...spec, ipFamilies }), status }],
+      slicesOf: () => [slice([...endpoints, near, { addresses: ['fd88::2'], nodeName: 'n2' }])],
+      node: 'n1',
+      nodeAddresses: ['10.0.0.1', 'fd00::1'],
+    });
+  expect(rulesWith(['IPv4', 'IPv6'])).toMatchObject([
+    { address: '192.0.2.200', sources: ['10.0.0.0/8'], outside: ['10.0.0.1 . 8080'] },
+    { address: '2001:db8::200', sources: ['2001:db8:1::/48'], outside: ['fd88::1 . 8080'] },
+  ]);
+  expect(rulesWith(['IPv4'])).toMatchObject([{ address: '192.0.2.200' }]);
+});
+
 test('addresses from outside lead to a service that has their IP family, and what is none leads nowhere', () => {
   const externalIPs = ['192.0.2.10', '2001:DB8::10', '2001:db8:0::10', 'door.example'];
   const status = { conditions: [{ type: externalAddressesCondition, status: 'True' }] };

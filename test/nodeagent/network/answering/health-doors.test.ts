@@ -21,7 +21,9 @@ test('a balancer learns from each node whether it has endpoints', async () => {
     addresses: [`10.0.0.${index}`],
     nodeName,
   }));
-  await doors.follow([near], () => [slice(endpoints)]);
+  // One task, by its other address.
+  const again = slice([{ addresses: ['fd00::1'], nodeName: 'n1' }]);
+  await doors.follow([near], () => [slice(endpoints), again]);
   expect(await ask()).toEqual([200, { ...answer, localEndpoints: 2 }]);
   await doors.follow([near], () => [slice(endpoints.slice(2))]);
   expect(await ask()).toEqual([503, { ...answer, localEndpoints: 0 }]);
