@@ -64,6 +64,7 @@ export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Se
     metadata,
     spec: {
       type: 'LoadBalancer',
+      ipFamilyPolicy: 'PreferDualStack',
       // Tasks see who asks.
       externalTrafficPolicy: 'Local',
       selector: { [jobNameLabel]: metadata.name },

@@ -202,8 +202,8 @@ async function keepProxies(decision: GatewayDecision, { cache, client }: Context
   const wanted = serviceFor(gateway, ports);
   if (!service) await client.create(Service, wanted).catch(unlessThere);
   else if (isOurs(service) && !isAsWanted(service, wanted as Service)) {
-    const { ports: list, loadBalancerIP = null } = wanted.spec as Service['spec'];
-    const body = { spec: { ports: list, loadBalancerIP } };
+    const { ports: list, ipFamilyPolicy, loadBalancerIP = null } = wanted.spec as Service['spec'];
+    const body = { spec: { ports: list, ipFamilyPolicy, loadBalancerIP } };
     await ignoringChanges(() => client.patch(Service, place, { type: 'merge', body }));
   }
   // There are only so many addresses, and so no more proxies than that, whoever may make Gateways.
@@ -218,7 +218,9 @@ const addressesOf = (service: Service | undefined): string[] =>
 function isAsWanted({ spec }: Service, { spec: wanted }: Service): boolean {
   const numbersOf = ({ ports = [] }: Service['spec']): number[] => ports.map(({ port }) => port);
   return (
-    isDeepStrictEqual(numbersOf(spec), numbersOf(wanted)) && spec.loadBalancerIP === wanted.loadBalancerIP
+    isDeepStrictEqual(numbersOf(spec), numbersOf(wanted)) &&
+    spec.loadBalancerIP === wanted.loadBalancerIP &&
+    spec.ipFamilyPolicy === wanted.ipFamilyPolicy
   );
 }
 

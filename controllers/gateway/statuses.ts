@@ -81,7 +81,8 @@ function refusalOf({ spec: { addresses = [], infrastructure } }: Gateway): Probl
   const other = addresses.find(({ type }) => type !== 'IPAddress');
   if (other)
     return { reason: 'UnsupportedAddress', message: `addresses of type ${other.type} are not served` };
-  if (addresses.length > 1) return { reason: 'UnsupportedAddress', message: 'a Gateway has one address' };
+  if (addresses.length > 1)
+    return { reason: 'UnsupportedAddress', message: 'a Gateway can ask for one address' };
   const { kind, name } = infrastructure?.parametersRef ?? {};
   return kind === undefined
     ? undefined

@@ -6,6 +6,8 @@ import { isolationOf } from '../../api/kinds/policies/isolation.ts';
 import { allowedBy } from '../../api/kinds/policies/judge.ts';
 import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../api/kinds/resources.ts';
+import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
+import { familyOf } from '../../api/meta/ip-address.ts';
 import type { Server } from './routes.ts';
 
 export interface Keepers {
@@ -23,14 +25,15 @@ export function keptOutBy(
   { task: taskOf, policies, proxies }: Keepers,
 ): string[] | undefined {
   if (policies.length === 0) return undefined;
-  const [[name, { port }] = ['', { port: 0 }]] = servers;
+  const [[name, { address: server, port }] = ['', { address: '', port: 0 }]] = servers;
   const task = taskOf(name);
   if (!task || ownAddresses(task).length === 0) return undefined;
   const isolation = isolationOf(task, 'Ingress', policies);
   if (!isolation) return undefined;
   const isKeptOut = proxies.some(
     (address) =>
-      address !== task.status.hostIP &&
+      familyOf(address) === familyOf(server) &&
+      !hostAddresses(task).includes(address) &&
       !allowedBy(isolation, { address, protocol: 'TCP', port, isIn: () => false }),
   );
   return isKeptOut ? isolation.policies : undefined;

@@ -17,9 +17,11 @@ import {
   Task,
 } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { familyOf } from '../../api/meta/ip-address.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
@@ -110,10 +112,7 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
 }
 
 function worldOf({ cache }: Context): World {
-  const proxies = cache(Task)
-    .list(ingressProxy.namespace)
-    .filter(isProxy)
-    .flatMap(({ status }) => status.hostIP ?? []);
+  const proxies = cache(Task).list(ingressProxy.namespace).filter(isProxy).flatMap(hostAddresses);
   return {
     keptOutBy: (namespace, servers) =>
       keptOutBy(servers, {
@@ -167,7 +166,9 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
   const ready = tasks.filter(
     ({ metadata, status }) => !metadata.deletionTimestamp && isConditionTrue(status.conditions, 'Ready'),
   );
-  const addresses = ready.flatMap(({ spec }) => addressOf(cache(Node).get(spec.nodeName ?? '')) ?? []);
+  const addresses = ready
+    .flatMap(({ spec }) => addressesOf(cache(Node).get(spec.nodeName ?? '')))
+    .sort(byFamily);
   const stuck = tasks
     .filter((task) => !ready.includes(task))
     .flatMap(({ metadata, spec, status }) => {
@@ -176,15 +177,20 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
       const words = (status.containerStatuses ?? []).map(({ lastState }) => lastState?.terminated?.message);
       return why ? [`${spec.nodeName ?? metadata.name}: ${words.find(Boolean)?.trim() ?? why}`] : [];
     });
-  if (stuck.length === 0) return { addresses: addresses.sort() };
+  if (stuck.length === 0) return { addresses };
   const message = `the proxy does not run everywhere; ${stuck.slice(0, 3).join('; ')}`;
-  return { addresses: addresses.sort(), problem: { reason: 'ProxyNotReady', message } };
+  return { addresses, problem: { reason: 'ProxyNotReady', message } };
 }
 
-function addressOf(node?: Node): string | undefined {
+/** One of each IP family. */
+function addressesOf(node?: Node): string[] {
   const { addresses = [] } = node?.status ?? {};
-  const [external, internal] = ['ExternalIP', 'InternalIP'].map((type) =>
-    addresses.find((each) => each.type === type),
+  const known = ['ExternalIP', 'InternalIP'].flatMap((type) =>
+    addresses.filter((each) => each.type === type),
   );
-  return (external ?? internal)?.address;
+  return [4, 6].flatMap((family) => known.find(({ address }) => familyOf(address) === family)?.address ?? []);
 }
+
+/** Who reads the first alone gets one of IPv4. */
+const byFamily = (left: string, right: string): number =>
+  (familyOf(left) ?? 0) - (familyOf(right) ?? 0) || (left < right ? -1 : 1);

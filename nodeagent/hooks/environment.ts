@@ -104,6 +104,7 @@ export function ownVariables(
     GANTRY_TASK_ATTEMPT: `${spec.attempt ?? 0}`,
     GANTRY_NODE_NAME: node.name,
     GANTRY_NODE_ADDRESS: node.address,
+    ...(node.secondAddress === undefined ? {} : { GANTRY_NODE_SECOND_ADDRESS: node.secondAddress }),
     ...(spec.job === undefined ? {} : { GANTRY_JOB_NAME: spec.job }),
     ...(first ? { PORT: `${listeningPort(first, spec)}` } : {}),
     ...Object.fromEntries(

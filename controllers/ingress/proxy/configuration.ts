@@ -4,7 +4,7 @@
  */
 import { broken, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
-import { type Paths, type Place, pathsIn } from './place.ts';
+import { binds, type Paths, type Place, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
 import { planText } from './plan-text.ts';
 
@@ -47,7 +47,7 @@ export function filesFor(
     certificateLines(paths.certificateOf(secret), hosts),
   );
   const usual = [...certificates].find(([, { isDefault }]) => isDefault)?.[0];
-  const entrances = ports ? portFrontends(ports, paths) : ingressFrontend(place.listen, paths);
+  const entrances = ports ? portFrontends(ports, place) : ingressFrontend(place);
   return new Map([
     [paths.hosts, lines(hosts)],
     [paths.exact, lines(exact)],
@@ -126,10 +126,11 @@ defaults
 
 `;
 
+/** Probes come from the node's own address, which may be a public one. */
 const metricsFrontend = (place: Place): string => `frontend metrics
-  bind ${place.listen.metrics}
+${binds(place, place.listen.metrics)}
   option dontlog-normal
-  http-request deny unless { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 }
+  http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }
   http-request use-service prometheus-exporter if { path /metrics }
   http-request return status 200 content-type text/plain string "ok\\n"
 

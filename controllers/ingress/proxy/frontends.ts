@@ -2,15 +2,12 @@
  * Where HAProxy listens, and how it finds out who gets what comes there. One fixed text, but for numbers of ports. Pure.
  */
 import { fallback, type PortProtocol, refused } from '../routes.ts';
-import type { Paths } from './place.ts';
+import { binds, type Paths, type Place, pathsIn } from './place.ts';
 
 /** Of Ingresses: for all hosts, on the ports that every proxy has. */
-export const ingressFrontend = (
-  listen: { http: string; https: string },
-  paths: Paths,
-): string => `frontend ingress
-  bind ${listen.http}
-  bind ${listen.https} ssl crt-list ${paths.certificates} alpn h2,http/1.1
+export const ingressFrontend = (place: Place, paths = pathsIn(place)): string => `frontend ingress
+${binds(place, place.listen.http)}
+${binds(place, place.listen.https, forHttps(paths))}
 ${requests(
   `  http-request set-var(txn.site) var(txn.host),map_str(${paths.hosts})
   http-request set-var(txn.site) var(txn.host),regsub(^[^.]*,),map_str(${paths.hosts},*) if !{ var(txn.site) -m found }`,
@@ -19,24 +16,25 @@ ${requests(
 `;
 
 /** Of a Gateway. */
-export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, paths: Paths): string {
-  return [...ports].map(([port, protocol]) => frontendsOf[protocol](port, paths)).join('');
+export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, place: Place): string {
+  return [...ports].map(([port, protocol]) => frontendsOf[protocol](port, pathsIn(place), place)).join('');
 }
 
 const certificates = (paths: Paths): string => `ssl crt-list ${paths.certificates}`;
+const forHttps = (paths: Paths): string => `${certificates(paths)} alpn h2,http/1.1`;
 
-const frontendsOf: Readonly<Record<PortProtocol, (port: number, paths: Paths) => string>> = {
-  http: (port, paths) => httpFrontend(`port-${port}`, `:${port}`, { port, paths }),
-  https: (port, paths) =>
-    httpFrontend(`port-${port}`, `:${port} ${certificates(paths)} alpn h2,http/1.1`, { port, paths }),
-  tcp: (port, paths) => `frontend port-${port}
-${connections}  bind :${port}
+const frontendsOf: Readonly<Record<PortProtocol, (port: number, paths: Paths, place: Place) => string>> = {
+  http: (port, paths, place) => httpFrontend(`port-${port}`, binds(place, `:${port}`), { port, paths }),
+  https: (port, paths, place) =>
+    httpFrontend(`port-${port}`, binds(place, `:${port}`, forHttps(paths)), { port, paths }),
+  tcp: (port, paths, place) => `frontend port-${port}
+${connections}${binds(place, `:${port}`)}
   tcp-request content set-var(txn.backend) str(${port}/),map_str(${paths.exact})
 ${shared}
 `,
   // What ends here goes through a socket, behind which its certificate is.
-  tls: (port, paths) => `frontend port-${port}
-${connections}  bind :${port}
+  tls: (port, paths, place) => `frontend port-${port}
+${connections}${binds(place, `:${port}`)}
   tcp-request inspect-delay 5s
   tcp-request content set-var(txn.host) req.ssl_sni,lower if { req.ssl_hello_type 1 }
 ${siteOf('tcp-request content', port, paths)}
@@ -46,7 +44,7 @@ backend https-${port}
   mode tcp
   server here unix@${paths.socketOf(`https-${port}`)} send-proxy-v2
 
-${httpFrontend(`https-${port}`, `unix@${paths.socketOf(`https-${port}`)} mode 666 accept-proxy ${certificates(paths)} alpn h2,http/1.1`, { port, paths })}backend open-${port}
+${httpFrontend(`https-${port}`, `  bind unix@${paths.socketOf(`https-${port}`)} mode 666 accept-proxy ${forHttps(paths)}`, { port, paths })}backend open-${port}
   mode tcp
   server here unix@${paths.socketOf(`open-${port}`)} send-proxy-v2
 
@@ -72,7 +70,7 @@ const httpFrontend = (
   bind: string,
   { port, paths }: { port: number; paths: Paths },
 ): string => `frontend ${name}
-  bind ${bind}
+${bind}
 ${requests(siteOf('http-request', port, paths), paths)}
 `;
 

@@ -15,7 +15,13 @@ import { selfSigned } from './self-signed.ts';
 runProcess(async () => {
   const client = connect(await loadClusterConfig([]));
   const ownCertificate = await selfSigned(clock.now());
-  const driver = new Driver({ place: taskPlace, ask: askWith(clock), clock, logger, ownCertificate });
+  const driver = new Driver({
+    place: taskPlace(process.env),
+    ask: askWith(clock),
+    clock,
+    logger,
+    ownCertificate,
+  });
   const informing = { client, clock, logger };
   const [flag, gateway = ''] = process.argv.slice(2);
   const source = flag === '--gateway' ? gatewaySource(gateway, informing) : ingressSource(informing);

@@ -63,9 +63,14 @@ beforeAll(async () => {
 afterAll(() => proxy?.stop());
 
 /** Who answers, and the name in the certificate. */
-function ask(port: number, host: string, { url = '/', isTls = false } = {}): Promise<string> {
+function ask(
+  port: number,
+  host: string,
+  { url = '/', isTls = false, at = '127.0.0.1' } = {},
+): Promise<string> {
   return new Promise((resolve) => {
     const options = {
+      host: at,
       port,
       path: url,
       headers: { host },
@@ -122,3 +127,11 @@ it('connections to a port are parted by weight', async () => {
   const answers = await Promise.all(Array.from({ length: 40 }, () => ask(ports.tcp, 'any.example')));
   expect([...new Set(answers)].sort()).toEqual(['api', 'web']);
 });
+
+it.each(['http', 'https', 'tls', 'tcp'] as const)(
+  'a listener for %s is reached by IPv6',
+  async (protocol) => {
+    const isTls = protocol === 'https' || protocol === 'tls';
+    expect(await ask(ports[protocol], 'shop.example', { at: '::1', isTls })).toMatch(/^(web|api)$/);
+  },
+);

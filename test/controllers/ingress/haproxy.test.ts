@@ -374,6 +374,27 @@ describe('without a reload', () => {
     }, patience);
   });
 
+  it('a server of IPv6 is added, or takes the place of one of IPv4, and is kept by a reload', async () => {
+    const port = await proxy.serveAt('::1', 'six', (_request, response) => response.end('six'));
+    const six: Server = { address: '::1', port, protocol: 'http' };
+    const leading = (name: string): Routes => {
+      const routes = routesWith(usual);
+      return {
+        ...routes,
+        backends: new Map([...routes.backends, ['default:web:80', new Map([[name, six]])]]),
+      };
+    };
+    for (const [name, tidily] of [
+      ['web-0', false],
+      ['six-0', false],
+      ['six-0', true],
+    ] as const) {
+      await proxy.driver.apply(leading(name), { tidily });
+      expect((await ask('/')).text).toBe('six');
+    }
+    await proxy.driver.apply(routesWith(usual));
+  });
+
   it('canaries get their share of the requests, and then as much as others', async () => {
     const names = ['web-0', 'web-1', 'web-2'];
     const routes = routesWith({ ...usual, 'default:web:80': names });

@@ -92,10 +92,13 @@ it('an Ingress says that a network policy keeps proxies of other nodes from its 
     const { task, policies, proxies } = {
       task: await client.get(Task, at('web-0')),
       policies: [{ metadata: at('wall'), spec: { ingress } } as NetworkPolicy],
-      proxies: ['10.0.0.1', '10.0.0.2'],
+      proxies: ['10.0.0.1', '10.0.0.2', 'fd00::1', 'fd00::2'],
     };
     const servers = new Map([['web-0', { address: '10.64.1.5', port: 8080, protocol: 'http' as const }]]);
     expect(keptOutBy(servers, { task: () => task, policies, proxies })).toBeUndefined();
+    // They come to an address of IPv6 from one of IPv6.
+    servers.set('web-0', { address: 'fd64::5', port: 8080, protocol: 'http' });
+    expect(keptOutBy(servers, { task: () => task, policies, proxies })).toEqual(['default/wall']);
   } finally {
     await stop();
   }

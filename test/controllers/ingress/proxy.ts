@@ -1,7 +1,7 @@
 /** A real HAProxy in a directory of its own, driven as in a task, and servers behind it that say what they were asked. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ export class TestProxy {
       string,
       string,
     ];
-    this.#place = { directory, listen: { http, https, metrics } };
+    this.#place = { directory, listen: { http, https, metrics }, hasIpv6: true };
     this.paths = pathsIn(this.#place);
     this.driver = this.#newDriver(ownCertificate);
   }
@@ -81,14 +81,19 @@ export class TestProxy {
     answerAfter: Promise<unknown> = Promise.resolve(),
     onRequest: (request: IncomingMessage) => void = () => {},
   ): Promise<number> {
-    const server = createServer(async (request, response) => {
+    return this.serveAt('127.0.0.1', name, async (request, response) => {
       const { url, headers } = request;
       onRequest(request);
       await answerAfter;
       response.end(JSON.stringify({ name, url, headers }));
     });
+  }
+
+  /** A server that answers as it likes; gives its port. */
+  async serveAt(address: string, name: string, answer: RequestListener): Promise<number> {
+    const server = createServer(answer);
     this.#servers.set(name, server);
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => server.listen(0, address, resolve));
     return (server.address() as AddressInfo).port;
   }
 

@@ -58,7 +58,7 @@ test('the first Ingress of our class, which is the default, starts the proxies a
   await plane.client.get(ServiceAccount, proxies);
 
   await plane.addNode('n1');
-  const status = { addresses: [{ type: 'InternalIP', address: '10.0.0.7' }] };
+  const status = { addresses: ['fd00::7', '10.0.0.7'].map((address) => ({ type: 'InternalIP', address })) };
   await plane.client.patch(
     Node,
     { name: 'n1' },
@@ -74,7 +74,10 @@ test('the first Ingress of our class, which is the default, starts the proxies a
   const statusOf = async (name: string) =>
     (await plane.client.get(Ingress, { namespace: 'default', name })).status;
   await vi.waitFor(
-    async () => expect(await statusOf('ours')).toEqual({ loadBalancer: { ingress: [{ ip: '10.0.0.7' }] } }),
+    async () =>
+      expect(await statusOf('ours')).toEqual({
+        loadBalancer: { ingress: [{ ip: '10.0.0.7' }, { ip: 'fd00::7' }] },
+      }),
     patience,
   );
   expect(await statusOf('other')).toEqual({});
