@@ -5,7 +5,8 @@ import type { BackendReference } from '../../api/kinds/gateways/reference-shapes
 import type { HttpFilter } from '../../api/kinds/gateways/route-filters.ts';
 import { backendOf } from '../ingress/backend.ts';
 import type { Copies, Share } from '../ingress/plans.ts';
-import { broken, type Problem, type Server, unavailable } from '../ingress/routes.ts';
+import { broken, type Problem, type Retry, type Server, unavailable } from '../ingress/routes.ts';
+import { retryName } from './retry.ts';
 import type { GatewayWorld, Route } from './world.ts';
 
 type Mirror = NonNullable<HttpFilter['requestMirror']>;
@@ -23,11 +24,17 @@ const usualProtocol: Readonly<Record<Route['kind'], 'http' | 'h2c' | 'tcp'>> = {
   TCPRoute: 'tcp',
 };
 
-/** Adds the backend to `backends`. */
+interface Gathered {
+  world: GatewayWorld;
+  backends: Map<string, ReadonlyMap<string, Server>>;
+  retry?: Retry | undefined;
+}
+
+/** Adds the backend to `backends`. HAProxy tries again by backend, so a Service has one for each way to do that. */
 export function shareOf(
   route: Route,
   { group, kind, name, port, weight, ...reference }: BackendReference,
-  { world, backends }: { world: GatewayWorld; backends: Map<string, ReadonlyMap<string, Server>> },
+  { world, backends, retry }: Gathered,
 ): FoundShare {
   // Programs that speak gRPC know 503 as UNAVAILABLE, and 500 as nothing in particular.
   const missing = route.kind === 'GRPCRoute' ? unavailable : broken;
@@ -51,7 +58,13 @@ export function shareOf(
   const isOther =
     usual === 'tcp' ||
     (usual === 'h2c' && [...found.servers.values()].some(({ protocol }) => protocol === 'http'));
-  const backend = [namespace, name, found.port, ...(isOther ? [usual] : [])].join(':');
+  const backend = [
+    namespace,
+    name,
+    found.port,
+    ...(isOther ? [usual] : []),
+    ...(retry ? [retryName(retry)] : []),
+  ].join(':');
   const protocol = usual === 'tcp' ? 'http' : usual;
   const servers = [...found.servers].map(([server, at]): [string, Server] => [
     server,

@@ -13,6 +13,7 @@ import {
   type Certificate,
   type PortProtocol,
   type Problem,
+  type Retry,
   type Routes,
   refused,
   type Server,
@@ -23,6 +24,7 @@ import { copiesFor, shareOf } from './backends.ts';
 import { closest, overlap } from './hostnames.ts';
 import { isServed, type JudgedListener, judgeListeners } from './listeners.ts';
 import { addPlaces, type Candidate } from './places.ts';
+import { retryOf } from './retry.ts';
 import { type Rule, ruleOf } from './rules.ts';
 import { type GatewayWorld, type Route, routesIn } from './world.ts';
 
@@ -33,6 +35,8 @@ export interface RouteVerdict {
   refusal?: Problem;
   /** Rules that are not. */
   partly?: Problem;
+  /** What rules say that are served without it. */
+  passedOver?: Problem;
   /** What it names and is not there, or may not be named. */
   unresolved?: Problem;
 }
@@ -77,6 +81,12 @@ interface Site {
   first?: Route;
 }
 
+interface ReadRules {
+  rules: (Rule | Problem)[];
+  unresolved: Problem | undefined;
+  passedOver: string[];
+}
+
 class Draft {
   readonly verdicts: RouteVerdict[] = [];
   readonly routes = {
@@ -85,6 +95,7 @@ class Draft {
     prefixes: new Map<string, string>(),
     plans: new Map<string, Plan>(),
     backends: new Map<string, ReadonlyMap<string, Server>>(),
+    retries: new Map<string, Retry>(),
     certificates: new Map<string, Certificate>(),
     challenges: new Map<string, string>(),
     ports: new Map<number, PortProtocol>(),
@@ -92,7 +103,7 @@ class Draft {
   readonly #world: GatewayWorld;
   readonly #listeners: readonly JudgedListener[];
   readonly #sites = new Map<string, Site>();
-  readonly #rules = new Map<object, { rules: (Rule | Problem)[]; unresolved: Problem | undefined }>();
+  readonly #rules = new Map<object, ReadRules>();
 
   constructor(listeners: readonly JudgedListener[], world: GatewayWorld) {
     this.#world = world;
@@ -190,7 +201,7 @@ class Draft {
     route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>,
     attachment: Attachment,
   ): Omit<RouteVerdict, 'route' | 'parent'> {
-    const { rules, unresolved } = this.#read(route);
+    const { rules, unresolved, passedOver } = this.#read(route);
     const about = unresolved ? { unresolved } : {};
     const odd = rules.flatMap((rule, index) => ('reason' in rule ? [`rule ${index} ${rule.message}`] : []));
     const reason = 'UnsupportedValue';
@@ -223,18 +234,24 @@ class Draft {
     return {
       ...about,
       ...(odd.length > 0 ? { partly: { reason, message: `Dropped Rule: ${odd.join('; ')}` } } : {}),
+      ...(passedOver.length > 0 ? { passedOver: { reason, message: passedOver.join('; ') } } : {}),
     };
   }
 
   /** Once for all its parents. */
-  #read(route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>) {
+  #read(route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>): ReadRules {
     const known = this.#rules.get(route.object);
     if (known) return known;
     let unresolved: Problem | undefined;
-    const rules = (route.object.spec.rules ?? []).map((rule) => {
+    const passedOver: string[] = [];
+    const { backends, retries } = this.routes;
+    const rules = (route.object.spec.rules ?? []).map((rule, index) => {
+      const { retry, passedOver: words } = retryOf(rule);
+      passedOver.push(...words.map((each) => `rule ${index} ${each}`));
       const shares = (rule.backendRefs ?? []).map((reference) => {
-        const found = shareOf(route, reference, { world: this.#world, backends: this.routes.backends });
+        const found = shareOf(route, reference, { world: this.#world, backends, retry });
         unresolved ??= found.problem;
+        if (retry && !found.problem) retries.set(found.share.backend, retry);
         return found.share;
       });
       const copies = (rule.filters ?? []).flatMap(({ requestMirror }) => {
@@ -247,7 +264,7 @@ class Draft {
       const isGrpc = route.kind === 'GRPCRoute';
       return ruleOf(route, rule, { shares: isGrpc && isNobodys ? [nobody] : shares, copies });
     });
-    const read = { rules, unresolved };
+    const read = { rules, unresolved, passedOver };
     this.#rules.set(route.object, read);
     return read;
   }

@@ -136,12 +136,14 @@ function listenerConditions(
 
 /** Of one parent; `before`: what was said of it. */
 export function parentStatus(
-  { route, parent, refusal, partly, unresolved }: RouteVerdict,
+  { route, parent, refusal, partly, passedOver, unresolved }: RouteVerdict,
   before: ParentStatus | undefined,
   nowMs: number,
 ): ParentStatus {
-  const known = before?.conditions?.filter(({ type }) => type !== 'PartiallyInvalid');
-  const since = before?.conditions?.filter(({ type }) => type === 'PartiallyInvalid');
+  // True is bad in these, and they are there only then.
+  const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': passedOver };
+  const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
+  const since = (type: string) => before?.conditions?.filter((each) => each.type === type);
   const observedGeneration = route.object.metadata.generation ?? 1;
   const verdicts: Verdict[] = [
     ['Accepted', refusal],
@@ -152,13 +154,9 @@ export function parentStatus(
     controllerName: gatewayController,
     conditions: [
       ...conditions(route.object, known, { verdicts, nowMs }),
-      ...(partly
-        ? withCondition(
-            since,
-            { type: 'PartiallyInvalid', status: 'True', ...partly, observedGeneration },
-            nowMs,
-          )
-        : []),
+      ...Object.entries(flaws).flatMap(([type, flaw]) =>
+        flaw ? withCondition(since(type), { type, status: 'True', ...flaw, observedGeneration }, nowMs) : [],
+      ),
     ],
   };
 }

@@ -15,6 +15,16 @@ export interface Server {
   verified?: string;
 }
 
+/** When a request is sent again, to another server if there is one: also when it gets no connection, or loses it. */
+export interface Retry {
+  /** Beside the first. */
+  attempts: number;
+  /** Statuses of answers. */
+  codes: readonly number[];
+  /** When the server says nothing for as long as it may. */
+  afterSilence: boolean;
+}
+
 export interface Certificate {
   /** The chain, then the key, as re-encoded by us. */
   pem: string;
@@ -49,6 +59,8 @@ export interface Routes {
   plans: ReadonlyMap<string, Plan>;
   /** `namespace:service:port` → its servers by name. */
   backends: ReadonlyMap<string, ReadonlyMap<string, Server>>;
+  /** Of backends that try again otherwise than all do; a name always has the same. */
+  retries?: ReadonlyMap<string, Retry>;
   /** By `namespace/name` of their Secrets. */
   certificates: ReadonlyMap<string, Certificate>;
   /** PEM of the cluster's authority for services; absent while nobody knows it, or has to. */

@@ -89,7 +89,11 @@ const ruleShape = closedObject(
         { description: 'How long requests may take.' },
       ),
     ),
-    retry: optional(kept('Kept for controllers that know it; not supported here.')),
+    retry: optional(
+      kept(
+        'When a request is sent again: `attempts`, how often at most; `codes`, after which statuses; `backoff`.',
+      ),
+    ),
     sessionPersistence,
   },
   { description: 'Some of the requests, and what is done with them.' },

@@ -2,7 +2,7 @@
  * The whole configuration of HAProxy, and the files it names. Nothing of a user's text is in the configuration itself: hosts and
  * paths are in maps, and names of backends and servers were checked (../decide-routes.ts). Pure.
  */
-import { broken, type Routes, refused, type Server, unavailable } from '../routes.ts';
+import { broken, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
 import { binds, type Paths, type Place, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
@@ -37,7 +37,18 @@ export function serverOptions(
 
 /** By path. `generation`: by which one knows that the process has read it. */
 export function filesFor(
-  { ports, hosts, exact, prefixes, plans, backends, certificates, challenges, serviceAuthority }: Routes,
+  {
+    ports,
+    hosts,
+    exact,
+    prefixes,
+    plans,
+    backends,
+    retries,
+    certificates,
+    challenges,
+    serviceAuthority,
+  }: Routes,
   { place, generation, ownCertificate }: { place: Place; generation: string; ownCertificate: string },
 ): Map<string, string> {
   const paths = pathsIn(place);
@@ -63,9 +74,12 @@ export function filesFor(
     [paths.certificates, `${usual ? paths.certificateOf(usual) : paths.ownCertificate}\n${list.join('')}`],
     [
       paths.configuration,
-      [settings(place, generation), entrances, metricsFrontend(place), backendsText(backends, paths)].join(
-        '',
-      ),
+      [
+        settings(place, generation),
+        entrances,
+        metricsFrontend(place),
+        backendsText(backends, retries, paths),
+      ].join(''),
     ],
   ]);
 }
@@ -78,19 +92,29 @@ export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => 
 /** What a plan says of the time that a backend has. */
 const patience = '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
 
+/** Unless a rule asks for it, only what changes nothing is sent twice. A request can be if all of it is in one buffer when it leaves. */
+function forRequests(retry?: Retry): string {
+  if (!retry) return `${patience}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
+  const { attempts, codes, afterSilence } = retry;
+  return `${patience}  retries ${attempts}
+  retry-on ${['conn-failure', 'empty-response', ...(afterSilence ? ['response-timeout'] : []), ...codes].join(' ')}
+  http-request wait-for-body time 60s if { req.hdr_val(content-length) 1:15000 }
+`;
+}
+
 /** How names of backends end that get whole connections. */
 export const connectionsOnly = ':tcp';
 
-function backendsText(backends: Routes['backends'], paths: Paths): string {
+function backendsText(backends: Routes['backends'], retries: Routes['retries'], paths: Paths): string {
   const wanted = [...backends].map(([name, servers]) => {
     const lines = [...servers].map(
       ([server, at]) => `  server ${server} ${at.address}:${at.port}${serverOptions(at, paths)}\n`,
     );
-    return `backend ${name}\n${name.endsWith(connectionsOnly) ? '  mode tcp\n' : patience}${lines.join('')}`;
+    return `backend ${name}\n${name.endsWith(connectionsOnly) ? '  mode tcp\n' : forRequests(retries?.get(name))}${lines.join('')}`;
   });
   return [
     ...wanted,
-    ...spareBackends.map((name) => `backend ${name}\n${patience}`),
+    ...spareBackends.map((name) => `backend ${name}\n${forRequests()}`),
     `backend ${unavailable}\n`,
     // A running process takes no file that it has not read at its start.
     `backend trust\n  server none 127.0.0.1:1 disabled ssl verify required ca-file ${paths.serviceAuthority}\n`,

@@ -89,8 +89,9 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // Spare ones know HTTP alone.
-      if (spare === undefined || name.endsWith(connectionsOnly)) return undefined;
+      // Spare ones know HTTP alone, and the usual way to try again.
+      if (spare === undefined || name.endsWith(connectionsOnly) || routes.retries?.has(name))
+        return undefined;
       aliases.set(name, spare);
     }
     backends.set(name, servers);

@@ -93,11 +93,7 @@ const siteOf = (
  *
  * A regular expression costs more than all that is done for most requests, so a plain comparison goes before each.
  */
-const requests = (
-  site: string,
-  paths: Paths,
-): string => `  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }
-  http-request normalize-uri fragment-strip
+const requests = (site: string, paths: Paths): string => `  http-request normalize-uri fragment-strip
   http-request normalize-uri percent-decode-unreserved
   http-request normalize-uri percent-to-uppercase
   http-request normalize-uri path-merge-slashes

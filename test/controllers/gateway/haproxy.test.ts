@@ -1,6 +1,7 @@
 /** A Gateway with listeners of all protocols, on a real HAProxy. */
 import { request } from 'node:http';
 import { request as requestByTls } from 'node:https';
+import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Gateway } from '../../../api/kinds/resources.ts';
@@ -14,7 +15,9 @@ let proxy: TestProxy;
 let ports: Record<'http' | 'tls' | 'tcp' | 'https', number>;
 let entrance: Gateway;
 /** Where the tasks of services listen. */
-const tasks: Record<string, number> = { web: 9, api: 9 };
+const tasks: Record<string, number> = { web: 9, api: 9, flaky: 9 };
+/** By path: the bodies of requests that flaky got. */
+const tried = new Map<string, string[]>();
 
 beforeAll(async () => {
   const [http = 0, tls = 0, tcp = 0, https = 0] = await freePorts(4);
@@ -36,11 +39,23 @@ beforeAll(async () => {
       'default/shop': await secretFor('shop.example'),
       'default/open': await secretFor('open.example'),
     },
+    services: { 'default/web': {}, 'default/api': {}, 'default/flaky': {} },
     slices: (key) => [slice({ [key]: '192.0.2.1' }, [{ name: '', port: tasks[key.split('/')[1]!] }])],
     httpRoutes: [
       httpRoute('a', [
         { backendRefs: [ref('web')] },
         { matches: [path('/none')], backendRefs: [ref('nobody')] },
+      ]),
+      httpRoute('retry', [
+        { matches: [path('/twice')], retry: { attempts: 2, codes: [500, 503] }, backendRefs: [ref('flaky')] },
+        {
+          matches: [path('/silence')],
+          retry: { attempts: 1 },
+          timeouts: { backendRequest: '1s' },
+          backendRefs: [ref('flaky')],
+        },
+        { matches: [path('/never')], retry: { attempts: 0 }, backendRefs: [ref('flaky')] },
+        { matches: [path('/usual')], backendRefs: [ref('flaky')] },
       ]),
       httpRoute('wild', [{ backendRefs: [ref('api')] }], { hostnames: ['*.wild.example'] }),
     ],
@@ -57,7 +72,17 @@ beforeAll(async () => {
     return { ...routes, backends: new Map(here) };
   };
   proxy = await TestProxy.start(decided());
-  for (const name of Object.keys(tasks)) tasks[name] = await proxy.serve(name);
+  for (const name of ['web', 'api']) tasks[name] = await proxy.serve(name);
+  // `/RULE/HOW/TIMES` fails so many times.
+  tasks['flaky'] = await proxy.serveAt('127.0.0.1', 'flaky', async (asked, response) => {
+    const { url = '' } = asked;
+    const [, , how, times] = url.split('/');
+    const bodies = [...(tried.get(url) ?? []), await text(asked)];
+    tried.set(url, bodies);
+    if (bodies.length > Number(times)) response.end();
+    else if (how === 'close') asked.socket.destroy();
+    else if (how !== 'silent') response.writeHead(Number(how), { connection: 'close' }).end();
+  });
   await proxy.driver.apply(decided());
 });
 afterAll(() => proxy?.stop());
@@ -79,9 +104,8 @@ function ask(
       agent: false as const,
     };
     const asked = (isTls ? requestByTls : request)(options, async (response) => {
-      let text = '';
-      for await (const part of response) text += part;
-      resolve(response.statusCode === 200 ? JSON.parse(text).name : String(response.statusCode));
+      const said = await text(response);
+      resolve(response.statusCode === 200 ? JSON.parse(said).name : String(response.statusCode));
     });
     asked.on('error', () => resolve('refused')).end();
   });
@@ -135,3 +159,23 @@ it.each(['http', 'https', 'tls', 'tcp'] as const)(
     expect(await ask(ports[protocol], 'shop.example', { at: '::1', isTls })).toMatch(/^(web|api)$/);
   },
 );
+
+it.each([
+  ['GET', '/twice/503/2', 200, 3],
+  ['GET', '/twice/500/3', 500, 3],
+  ['GET', '/twice/502/1', 502, 1],
+  ['POST', '/twice/503/1', 200, 2],
+  ['GET', '/silence/silent/1', 200, 2],
+  ['GET', '/never/close/1', 502, 1],
+  ['GET', '/usual/503/1', 503, 1],
+  ['GET', '/usual/close/1', 200, 2],
+  ['POST', '/usual/close/2', 502, 1],
+])('%s %s is tried again as its rule says: %i after %i', async (method, url, status, count) => {
+  const body = method === 'POST' ? 'an order' : '';
+  const answered = await new Promise((resolve, reject) => {
+    const options = { port: ports.http, method, path: url, agent: false };
+    const asked = request(options, (response) => resolve(response.resume().statusCode));
+    asked.on('error', reject).end(body);
+  });
+  expect([answered, tried.get(url)]).toEqual([status, Array.from({ length: count }, () => body)]);
+});
