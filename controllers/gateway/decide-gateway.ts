@@ -93,6 +93,7 @@ class Draft {
     hosts: new Map<string, string>(),
     exact: new Map<string, string>(),
     prefixes: new Map<string, string>(),
+    rules: new Map<string, string>(),
     plans: new Map<string, Plan>(),
     backends: new Map<string, ReadonlyMap<string, Server>>(),
     retries: new Map<string, Retry>(),

@@ -7,6 +7,7 @@
 import { byAge } from '../by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
 import { asPrefix } from '../ingress/request-path.ts';
+import { ruleName } from '../ingress/routes.ts';
 import type { Entrance, Match, Rule } from './rules.ts';
 import type { Route } from './world.ts';
 
@@ -22,7 +23,14 @@ export interface Candidate {
 export interface Places {
   exact: Map<string, string>;
   prefixes: Map<string, string>;
+  rules: Map<string, string>;
   plans: Map<string, Plan>;
+}
+
+/** A plan, or a backend and the rule that leads there. */
+interface Target {
+  name: string;
+  rule?: string;
 }
 
 /** `site`: what the maps know the host by. */
@@ -33,8 +41,8 @@ export function addPlaces(site: string, candidates: readonly Candidate[], places
     const [group, place] = isExact ? [whole, path] : [beginnings, asPrefix(path)];
     group.set(place, [...(group.get(place) ?? []), candidate]);
   }
-  const targets = new Map<string, string>();
-  const beyond = (path: string): string | undefined => {
+  const targets = new Map<string, Target>();
+  const beyond = (path: string): Target | undefined => {
     for (let rest = path; rest !== ''; rest = rest.replace(/[^/]*\/$/, '')) {
       const target = targets.get(rest);
       if (target !== undefined) return target;
@@ -44,24 +52,28 @@ export function addPlaces(site: string, candidates: readonly Candidate[], places
   for (const place of [...beginnings.keys()].sort((left, right) => left.length - right.length)) {
     const target = chain(site, beginnings.get(place) ?? [], { next: beyond(place), places });
     targets.set(place, target);
-    places.prefixes.set(`${site}${place}`, target);
+    places.prefixes.set(`${site}${place}`, target.name);
+    if (target.rule) places.rules.set(`${site}${place}`, target.rule);
   }
-  for (const [path, group] of whole)
-    places.exact.set(`${site}${path}`, chain(site, group, { next: beyond(asPrefix(path)), places }));
+  for (const [path, group] of whole) {
+    const target = chain(site, group, { next: beyond(asPrefix(path)), places });
+    places.exact.set(`${site}${path}`, target.name);
+    if (target.rule) places.rules.set(`=${site}${path}`, target.rule);
+  }
 }
 
 /** The first that is for every request ends it. */
 function chain(
   site: string,
   group: readonly Candidate[],
-  { next, places }: { next: string | undefined; places: Places },
-): string {
+  { next, places }: { next: Target | undefined; places: Places },
+): Target {
   const sorted = [...group].sort(byPrecedence);
   const last = sorted.findIndex(({ match }) => Object.keys(match.when).length === 0);
   let target = last < 0 ? next : undefined;
   for (const candidate of sorted.slice(0, last < 0 ? sorted.length : last + 1).reverse())
     target = targetOf(site, candidate, { next: target, places });
-  return target ?? '';
+  return target ?? { name: '' };
 }
 
 function byPrecedence(left: Candidate, right: Candidate): number {
@@ -81,14 +93,21 @@ function byPrecedence(left: Candidate, right: Candidate): number {
 function targetOf(
   site: string,
   { route, rule, match, at, entrance }: Candidate,
-  { next, places }: { next: string | undefined; places: Places },
-): string {
+  { next, places }: { next: Target | undefined; places: Places },
+): Target {
   const plan = rule.plan(match, entrance);
+  const called = ruleName(route.kind, route.object, rule.name ?? String(at[0]));
   const [only, ...others] = plan.shares;
   const isPlain = Object.keys(plan).length === 1 && others.length === 0;
-  if (isPlain && only && only.weight > 0 && Object.keys(only).length === 2) return only.backend;
+  if (isPlain && only && only.weight > 0 && Object.keys(only).length === 2)
+    return { name: only.backend, rule: called };
   const { namespace, name } = route.object.metadata;
   const id = planName([site, route.kind, namespace, name, ...at].join(':'));
-  places.plans.set(id, next === undefined ? plan : { ...plan, otherwise: next });
-  return id;
+  places.plans.set(id, {
+    ...plan,
+    rule: called,
+    ...(next ? { otherwise: next.name } : {}),
+    ...(next?.rule ? { otherRule: next.rule } : {}),
+  });
+  return { name: id };
 }

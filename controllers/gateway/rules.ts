@@ -30,6 +30,8 @@ export interface Entrance {
 }
 
 export interface Rule {
+  /** If its route gives it one. */
+  name?: string | undefined;
   matches: readonly Match[];
   /** For requests that `match` fits. */
   plan: (match: Match, entrance: Entrance) => Plan;
@@ -53,6 +55,7 @@ export function ruleOf(
     const matches =
       route.kind === 'GRPCRoute' ? grpcMatches(rule as GrpcRule) : (rule as HttpRule).matches.map(httpMatch);
     const found: Rule = {
+      name: rule.name,
       matches,
       plan: (match, entrance) => planOf(rule, { match, entrance, shares, copies }),
     };

@@ -25,6 +25,7 @@ import {
   fallback,
   type Problem,
   type Routes,
+  ruleName,
   type Server,
   unavailable,
 } from './routes.ts';
@@ -89,6 +90,7 @@ class Draft implements Decision {
     hosts: new Map<string, string>(),
     exact: new Map<string, string>(),
     prefixes: new Map<string, string>(),
+    rules: new Map<string, string>(),
     plans: new Map<string, Plan>(),
     backends: new Map<string, ReadonlyMap<string, Server>>(),
     certificates: new Map<string, Certificate>(),
@@ -108,11 +110,12 @@ class Draft implements Decision {
 
   addRules(ingress: Ingress): void {
     this.problems.set(keyOf(ingress), []);
-    for (const { host = '', http } of ingress.spec?.rules ?? []) {
+    for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
       if (site === undefined) continue;
       if (site !== anySite) this.routes.hosts.set(site.replace(/^\*/, ''), site);
-      for (const path of http?.paths ?? []) this.#addPath(ingress, site, path);
+      for (const [at, path] of (http?.paths ?? []).entries())
+        this.#addPath(ingress, { site, rule: `${index}.${at}` }, path);
     }
   }
 
@@ -121,10 +124,12 @@ class Draft implements Decision {
     const { defaultBackend, rules = [] } = ingress.spec ?? {};
     if (!defaultBackend) return;
     const backend = this.#backendFor(ingress, defaultBackend);
+    const rule = ruleName('Ingress', ingress, 'default');
     for (const { host } of rules) {
       const site = host || anySite;
-      if (this.#isAllowed(ingress, site) && !this.routes.prefixes.has(`${site}/`))
-        this.routes.prefixes.set(`${site}/`, backend);
+      if (!this.#isAllowed(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
+      this.routes.prefixes.set(`${site}/`, backend);
+      this.routes.rules.set(`${site}/`, rule);
     }
     if (rules.some(({ host }) => host)) return;
     const first = this.#claims.get(fallback);
@@ -136,6 +141,7 @@ class Draft implements Decision {
       );
     this.#claims.set(fallback, ingress);
     this.routes.exact.set(fallback, backend);
+    this.routes.rules.set(`=${fallback}`, rule);
   }
 
   addCertificates(ingress: Ingress): void {
@@ -202,7 +208,11 @@ class Draft implements Decision {
     return owner === undefined || owner.metadata.namespace === metadata.namespace;
   }
 
-  #addPath(ingress: Ingress, site: string, { path: written = '', pathType, backend }: Path): undefined {
+  #addPath(
+    ingress: Ingress,
+    { site, rule }: { site: string; rule: string },
+    { path: written = '', pathType, backend }: Path,
+  ): undefined {
     const path = canonicalPath(written || '/');
     if (path === undefined)
       return this.#tell(
@@ -228,6 +238,7 @@ class Draft implements Decision {
       );
     if (first) return;
     this.#claims.set(claim, ingress);
+    this.routes.rules.set(claim, ruleName('Ingress', ingress, rule));
     this.routes[isExact ? 'exact' : 'prefixes'].set(place, this.#backendFor(ingress, backend));
   }
 

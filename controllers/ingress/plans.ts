@@ -65,6 +65,9 @@ export interface Plan extends Changes {
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
   /** Who gets the requests that `when` is not true of; absent: nobody, which is a 404. */
   otherwise?: string;
+  /** The name of its rule in logs and metrics, and of that which `otherwise` is the backend of. */
+  rule?: string;
+  otherRule?: string;
   redirect?: Redirect;
   sharing?: Sharing;
   copies?: readonly Copies[];

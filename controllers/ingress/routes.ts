@@ -1,5 +1,6 @@
 /** What the proxies are to do, as decided from the objects: the form between decide-routes.ts and HAProxy. */
 
+import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Plan } from './plans.ts';
 
 /** How the proxy speaks to the servers of a backend. */
@@ -55,6 +56,8 @@ export interface Routes {
   exact: ReadonlyMap<string, string>;
   /** Site and the beginning of a path, with a slash at its end → target. */
   prefixes: ReadonlyMap<string, string>;
+  /** Place, with `=` before it if it is in `exact` → the rule that leads from there to a backend. Plans know their own. */
+  rules?: ReadonlyMap<string, string>;
   /** By their names, as in targets. */
   plans: ReadonlyMap<string, Plan>;
   /** `namespace:service:port` → its servers by name. */
@@ -67,6 +70,13 @@ export interface Routes {
   serviceAuthority?: string;
   /** Host → the thumbprint of the account for which an authority asks whether the host is served here. */
   challenges: ReadonlyMap<string, string>;
+}
+
+/** What a rule is called in logs and metrics: `HTTPRoute/default/shop/0`. It has no characters that mean anything there, or in a map. */
+export function ruleName(kind: string, { metadata: { namespace, name } }: KubeObject, rule: string): string {
+  return [kind, namespace ?? '', name, rule]
+    .map((part) => part.replace(/[^\w.-]/g, '_').slice(0, 253))
+    .join('/');
 }
 
 /** Of hosts that nobody has claimed. */

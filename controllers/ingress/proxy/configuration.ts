@@ -4,9 +4,10 @@
  */
 import { broken, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
-import { binds, type Paths, type Place, pathsIn } from './place.ts';
+import { metricsScript, metricsSections } from './metrics.ts';
+import { type Paths, type Place, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
-import { planText } from './plan-text.ts';
+import { planText, targetText } from './plan-text.ts';
 
 /** HAProxy takes no longer line of a list of certificates than 64 KiB: one certificate may have several. */
 const hostsInLine = 200;
@@ -37,20 +38,11 @@ export function serverOptions(
 
 /** By path. `generation`: by which one knows that the process has read it. */
 export function filesFor(
-  {
-    ports,
-    hosts,
-    exact,
-    prefixes,
-    plans,
-    backends,
-    retries,
-    certificates,
-    challenges,
-    serviceAuthority,
-  }: Routes,
+  routes: Routes,
   { place, generation, ownCertificate }: { place: Place; generation: string; ownCertificate: string },
 ): Map<string, string> {
+  const { ports, hosts, plans, backends, retries, certificates, challenges, serviceAuthority } = routes;
+  const { exact, prefixes } = placeTexts(routes);
   const paths = pathsIn(place);
   const lines = (map: ReadonlyMap<string, string>): string =>
     [...map].map(([key, value]) => `${key} ${value}\n`).join('');
@@ -64,7 +56,7 @@ export function filesFor(
     [paths.exact, lines(exact)],
     [paths.prefixes, lines(prefixes)],
     [paths.plans, lines(planTexts(plans))],
-    [paths.script, planScript(paths)],
+    [paths.script, planScript(paths) + metricsScript],
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
@@ -77,7 +69,7 @@ export function filesFor(
       [
         settings(place, generation),
         entrances,
-        metricsFrontend(place),
+        metricsSections(place),
         backendsText(backends, retries, paths),
       ].join(''),
     ],
@@ -87,6 +79,18 @@ export function filesFor(
 /** `nameOf`: under which name the running process knows a backend. */
 export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => string): Map<string, string> {
   return new Map([...plans].map(([name, plan]) => [name, planText(plan, nameOf)]));
+}
+
+/** What the maps of paths say. `nameOf`: as above. */
+export function placeTexts(
+  { exact, prefixes, rules }: Routes,
+  nameOf = (backend: string): string => backend,
+): Pick<Routes, 'exact' | 'prefixes'> {
+  const texts = (map: Routes['exact'], sign: string): Map<string, string> =>
+    new Map(
+      [...map].map(([place, target]) => [place, targetText(nameOf(target), rules?.get(`${sign}${place}`))]),
+    );
+  return { exact: texts(exact, '='), prefixes: texts(prefixes, '') };
 }
 
 /** What a plan says of the time that a backend has. */
@@ -136,7 +140,7 @@ defaults
   mode http
   log global
   option dontlognull
-  log-format "%ci [%tr] %ST %Ta ms %B bytes %b/%s %tsc %[var(txn.host)] %{+Q}r"
+  log-format "%ci [%tr] %ST %Ta ms %B bytes %b/%s %tsc %[var(txn.host)] %{+Q}r %[var(txn.backend),field(2,|)]"
   timeout http-request 10s
   timeout connect 2s
   timeout client 60s
@@ -147,15 +151,5 @@ defaults
   option redispatch 1
   retry-on conn-failure empty-response
   balance roundrobin
-
-`;
-
-/** Probes come from the node's own address, which may be a public one. */
-const metricsFrontend = (place: Place): string => `frontend metrics
-${binds(place, place.listen.metrics)}
-  option dontlog-normal
-  http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }
-  http-request use-service prometheus-exporter if { path /metrics }
-  http-request return status 200 content-type text/plain string "ok\\n"
 
 `;

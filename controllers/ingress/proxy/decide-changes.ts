@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
-import { certificateLines, connectionsOnly, planTexts, serverOptions } from './configuration.ts';
+import { certificateLines, connectionsOnly, placeTexts, planTexts, serverOptions } from './configuration.ts';
 import type { Paths } from './place.ts';
 
 /** What the process has. */
@@ -57,12 +57,11 @@ type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
 /** What is named comes before what names it: a host is known once its paths are. */
 function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Paths): FileMap[] {
   const nameOf = (target: string): string => aliases.get(target) ?? target;
-  const named = (map: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
-    new Map([...map].map(([key, target]) => [key, nameOf(target)]));
+  const { exact, prefixes } = placeTexts(routes, nameOf);
   return [
     [paths.plans, planTexts(routes.plans, nameOf)],
-    [paths.exact, named(routes.exact)],
-    [paths.prefixes, named(routes.prefixes)],
+    [paths.exact, exact],
+    [paths.prefixes, prefixes],
     [paths.challenges, routes.challenges],
     [paths.hosts, routes.hosts],
   ];

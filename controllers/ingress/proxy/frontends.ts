@@ -2,6 +2,7 @@
  * Where HAProxy listens, and how it finds out who gets what comes there. One fixed text, but for numbers of ports. Pure.
  */
 import { fallback, type PortProtocol, refused } from '../routes.ts';
+import { rulesTable } from './metrics.ts';
 import { binds, type Paths, type Place, pathsIn } from './place.ts';
 
 /** Of Ingresses: for all hosts, on the ports that every proxy has. */
@@ -118,9 +119,11 @@ ${site}
   http-request set-var(txn.backend) var(txn.place),concat(/),map_beg(${paths.prefixes}) if !{ var(txn.backend) -m found }
   http-request set-var(txn.backend) str(${fallback}),map_str(${paths.exact}) if !{ var(txn.backend) -m found }
   http-request lua.follow_plan if { var(txn.backend) -m beg ? }
+  http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
+  http-request lua.answer if { var(txn.backend) -m beg | }
   http-request wait-for-body time 2s if { var(txn.copies) -m found }
   http-request lua.send_copies if { var(txn.copies) -m found }
   http-request return status 404 content-type text/plain string "no rule for this host and path\\n" if !{ var(txn.backend) -m found }
   http-response lua.change_answer if { var(txn.answer) -m found }
-  use_backend %[var(txn.backend)]
+  use_backend %[var(txn.backend),field(1,|)]
 `;

@@ -20,7 +20,7 @@ local function path_of(values, at)
 end
 
 local function read(text)
-  local plan = { headers = {}, query = {}, request = {}, answer = {}, copies = {}, shares = {}, total = 0 }
+  local plan = { headers = {}, query = {}, request = {}, answer = {}, copies = {}, shares = {}, total = 0, rule = "|" }
   local part = plan
   for word in text:gmatch("[^|]+") do
     local letter, values = word:sub(1, 1), {}
@@ -29,6 +29,7 @@ local function read(text)
     elseif letter == "h" then plan.headers[#plan.headers + 1] = values
     elseif letter == "q" then plan.query[#plan.query + 1] = values
     elseif letter == "o" then plan.otherwise = values[1]
+    elseif letter == "n" then plan.rule = "|" .. values[1]
     elseif letter == "t" then plan.timeout = tonumber(values[1])
     elseif letter == "C" then plan.sharing = values
     elseif letter == "M" then plan.copies[#plan.copies + 1] = values
@@ -89,19 +90,26 @@ local function change(http, kind, changes)
   end
 end
 
-local function answer(txn, status, headers)
-  local reply = txn:reply({ status = status })
-  for _, header in ipairs(headers) do reply:add_header(header[2], header[3]) end
-  reply:add_header("content-length", "0")
-  txn:done(reply)
+-- No backend gets it. It is answered once it has been counted for its rule.
+local function answer(txn, plan, status, headers)
+  txn:set_var("txn.backend", plan.rule)
+  txn:set_priv({ status = status, headers = headers })
 end
 
-local function send_elsewhere(txn, redirect)
+core.register_action("answer", { "http-req" }, function(txn)
+  local said = txn:get_priv()
+  local reply = txn:reply({ status = said.status })
+  for _, header in ipairs(said.headers) do reply:add_header(header[2], header[3]) end
+  reply:add_header("content-length", "0")
+  txn:done(reply)
+end)
+
+local function send_elsewhere(txn, plan, redirect)
   local host = redirect.host ~= "" and redirect.host or txn:get_var("txn.host") or ""
   local port = redirect.port ~= "" and ":" .. redirect.port or ""
   local query = txn.f:query()
   local place = redirect.scheme .. "://" .. host .. port .. changed_path(txn.f:path(), redirect.path)
-  answer(txn, redirect.status, { { "s", "location", place .. (query and query ~= "" and "?" .. query or "") } })
+  answer(txn, plan, redirect.status, { { "s", "location", place .. (query and query ~= "" and "?" .. query or "") } })
 end
 
 -- Whether the page's site is one of those that may ask; "*" is for what a host begins with.
@@ -169,10 +177,10 @@ core.register_action("follow_plan", { "http-req" }, function(txn)
     else
       local says, is_all = {}, false
       if plan.sharing then says, is_all = share_with_pages(txn, plan.sharing) end
-      if is_all then return answer(txn, 200, says) end
-      if plan.redirect then return send_elsewhere(txn, plan.redirect) end
+      if is_all then return answer(txn, plan, 200, says) end
+      if plan.redirect then return send_elsewhere(txn, plan, plan.redirect) end
       local share = share_of(txn, plan)
-      if share and share.redirect then return send_elsewhere(txn, share.redirect) end
+      if share and share.redirect then return send_elsewhere(txn, plan, share.redirect) end
       forward(txn, plan)
       if share then forward(txn, share) end
       if plan.timeout then txn:set_var("txn.timeout", plan.timeout) end
@@ -181,7 +189,7 @@ core.register_action("follow_plan", { "http-req" }, function(txn)
       end
       if #plan.copies > 0 then txn:set_var("txn.copies", true) end
       txn:set_priv({ copies = plan.copies, plan.answer, share and share.answer or {}, says })
-      target = share and share.backend or "broken"
+      target = (share and share.backend or "broken") .. plan.rule
     end
   end
   if target then txn:set_var("txn.backend", target) else txn:unset_var("txn.backend") end

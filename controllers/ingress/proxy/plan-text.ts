@@ -9,12 +9,13 @@ import type { Changes, Header, HeaderChanges, NewPath, Plan, Redirect, Sharing }
 
 /** `nameOf`: under which name the running process knows a backend. */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
-  const { when = {}, otherwise, redirect, sharing, copies = [], timeoutMs, shares } = plan;
+  const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;
   return [
     ...(when.method === undefined ? [] : [word('m', when.method)]),
     ...pairs('h', when.headers),
     ...pairs('q', when.query),
-    ...(otherwise === undefined ? [] : [word('o', nameOf(otherwise))]),
+    ...(otherwise === undefined ? [] : [word('o', targetText(nameOf(otherwise), otherRule))]),
+    ...(rule === undefined ? [] : [word('n', rule)]),
     ...(timeoutMs === undefined ? [] : [word('t', String(timeoutMs))]),
     ...(sharing ? [sharingWord(sharing)] : []),
     ...copies.map(({ share, servers }) => word('M', String(share), ...servers)),
@@ -27,6 +28,10 @@ export function planText(plan: Plan, nameOf: (backend: string) => string = (name
     ]),
   ].join('|');
 }
+
+/** Who gets a request, as maps and plans say it: behind a backend stands the rule that leads there. */
+export const targetText = (target: string, rule: string | undefined): string =>
+  rule === undefined ? target : `${target}|${rule}`;
 
 function changeWords({ request, answer, host, path }: Changes): string[] {
   return [

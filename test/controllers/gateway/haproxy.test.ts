@@ -1,11 +1,12 @@
 /** A Gateway with listeners of all protocols, on a real HAProxy. */
-import { request } from 'node:http';
+import { type RequestOptions, request } from 'node:http';
 import { request as requestByTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Gateway } from '../../../api/kinds/resources.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
+import { patience } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { secretFor, slice } from '../ingress/objects.ts';
 import { TestProxy } from '../ingress/proxy.ts';
@@ -39,8 +40,11 @@ beforeAll(async () => {
       'default/shop': await secretFor('shop.example'),
       'default/open': await secretFor('open.example'),
     },
-    services: { 'default/web': {}, 'default/api': {}, 'default/flaky': {} },
-    slices: (key) => [slice({ [key]: '192.0.2.1' }, [{ name: '', port: tasks[key.split('/')[1]!] }])],
+    services: { 'default/web': {}, 'default/api': {}, 'default/flaky': {}, 'default/empty': {} },
+    slices: (key) =>
+      key === 'default/empty'
+        ? []
+        : [slice({ [key]: '192.0.2.1' }, [{ name: '', port: tasks[key.split('/')[1]!] }])],
     httpRoutes: [
       httpRoute('a', [
         { backendRefs: [ref('web')] },
@@ -57,6 +61,20 @@ beforeAll(async () => {
         { matches: [path('/never')], retry: { attempts: 0 }, backendRefs: [ref('flaky')] },
         { matches: [path('/usual')], backendRefs: [ref('flaky')] },
       ]),
+      httpRoute(
+        'counted',
+        [
+          { name: 'plain', backendRefs: [ref('flaky')] },
+          { matches: [path('/', { method: 'PUT' })], backendRefs: [ref('flaky')] },
+          {
+            matches: [path('/old')],
+            filters: [{ type: 'RequestRedirect', requestRedirect: { scheme: 'https' } }],
+          },
+          { matches: [path('/none')], backendRefs: [ref('nobody')] },
+          { matches: [path('/empty')], backendRefs: [ref('empty')] },
+        ],
+        { hostnames: ['counted.example'] },
+      ),
       httpRoute('wild', [{ backendRefs: [ref('api')] }], { hostnames: ['*.wild.example'] }),
     ],
     tlsRoutes: [tlsRoute('open', [ref('api')], { hostnames: ['open.example'] })],
@@ -160,6 +178,15 @@ it.each(['http', 'https', 'tls', 'tcp'] as const)(
   },
 );
 
+/** The status of the answer. */
+const send = (options: RequestOptions, body = ''): Promise<number | undefined> =>
+  new Promise((resolve, reject) => {
+    const asked = request({ ...options, port: ports.http, agent: false }, (response) =>
+      resolve(response.resume().statusCode),
+    );
+    asked.on('error', reject).end(body);
+  });
+
 it.each([
   ['GET', '/twice/503/2', 200, 3],
   ['GET', '/twice/500/3', 500, 3],
@@ -172,10 +199,33 @@ it.each([
   ['POST', '/usual/close/2', 502, 1],
 ])('%s %s is tried again as its rule says: %i after %i', async (method, url, status, count) => {
   const body = method === 'POST' ? 'an order' : '';
-  const answered = await new Promise((resolve, reject) => {
-    const options = { port: ports.http, method, path: url, agent: false };
-    const asked = request(options, (response) => resolve(response.resume().statusCode));
-    asked.on('error', reject).end(body);
-  });
+  const answered = await send({ method, path: url }, body);
   expect([answered, tried.get(url)]).toEqual([status, Array.from({ length: count }, () => body)]);
+});
+
+it('logs and metrics tell the rules of a route apart, although they have one Service', async () => {
+  const asked = [
+    'GET /x/200/0',
+    'GET /x/404/1',
+    'GET /x/500/1',
+    'PUT /x/200/0',
+    'GET /old',
+    'GET /none',
+    'GET /empty',
+  ];
+  for (const [method, path] of asked.map((each) => each.split(' ')))
+    await send({ method, path, headers: { host: 'counted.example' } });
+  await vi.waitFor(() => {
+    const logged = proxy.output.match(/(?<=HTTP\/1.1" HTTPRoute\/default\/counted\/)\S+/g);
+    expect(logged?.sort()).toEqual(['1', '2', '3', '4', 'plain', 'plain', 'plain']);
+  }, patience);
+  const metrics = await (await fetch(`http://127.0.0.1:${proxy.ports.metrics}/metrics/routes`)).text();
+  const counts = (what: string) =>
+    ['plain', '1', '2', '3', '4'].map((rule) => {
+      const name = `gantry_route_${what}_total{kind="HTTPRoute",route_namespace="default",route="counted",rule="${rule}"} `;
+      return Number.parseInt(metrics.split(name)[1] ?? '', 10);
+    });
+  expect(counts('requests')).toEqual([3, 1, 1, 1, 1]);
+  expect(counts('client_errors')).toEqual([1, 0, 0, 0, 0]);
+  expect(counts('server_errors')).toEqual([1, 0, 0, 0, 0]);
 });

@@ -136,6 +136,13 @@ describe('a default backend', () => {
       'b.example/': 'default:web:80',
     });
     expect([...routes.exact]).toEqual([['!', 'default:web:80']]);
+    // As logs and metrics call them.
+    expect(Object.fromEntries(routes.rules ?? [])).toEqual({
+      'a.example/x/': 'Ingress/default/named/0.0',
+      'a.example/': 'Ingress/default/named/default',
+      'b.example/': 'Ingress/default/whole/0.0',
+      '=!': 'Ingress/default/bare/default',
+    });
   });
 });
 
