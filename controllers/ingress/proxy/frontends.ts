@@ -92,24 +92,34 @@ const siteOf = (
  * An authority that asks whether a host is served here (RFC 8555, 8.3) gets its answer before any beginning of a path counts. A rule for
  * the whole path is that of somebody else's client, which answers itself.
  *
- * A regular expression costs more than all that is done for most requests, so a plain comparison goes before each.
+ * Most requests have nothing that could be simplified, and a rule without a plan: for them the list ends early, with `allow`. The others
+ * are looked up again. A regular expression costs more than all that is done for most requests, so a plain comparison goes before each.
  */
-const requests = (site: string, paths: Paths): string => `  http-request normalize-uri fragment-strip
+const requests = (
+  site: string,
+  paths: Paths,
+): string => `  tcp-request session set-var-fmt(sess.client) %[src]
+  http-request set-header X-Forwarded-For %[var(sess.client)]
+  http-request set-header X-Forwarded-Host %[req.hdr(host)]
+  http-request set-header X-Forwarded-Proto https if { ssl_fc }
+  http-request set-header X-Forwarded-Proto http if !{ ssl_fc }
+  http-request set-header X-Real-IP %[var(sess.client)]
+  http-request del-header Forwarded
+  http-request del-header Proxy
+  http-request set-var(txn.host) req.hdr(host),host_only,lower,rtrim(.)
+${site}
+  http-request set-var(txn.path) path unless { pathq -m sub % \\# \\\\ // /. }
+  http-request set-var(txn.backend) var(txn.site),concat(,txn.path),map_str(${paths.exact}) if { var(txn.path) -m found }
+  http-request set-var(txn.backend) var(txn.site),concat(,txn.path,/),map_beg(${paths.prefixes}) if { var(txn.path) -m found } !{ var(txn.backend) -m found }
+  http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
+  http-request allow if { var(txn.backend) -m found } !{ var(txn.backend) -m beg ? }
+  http-request normalize-uri fragment-strip
   http-request normalize-uri percent-decode-unreserved
   http-request normalize-uri percent-to-uppercase
   http-request normalize-uri path-merge-slashes
   http-request normalize-uri path-strip-dot
   http-request normalize-uri path-strip-dotdot full
   http-request deny deny_status 400 if { path -m sub -i /. \\\\. %2f. %5c. } { path_reg -i (^|/|\\\\\\\\|%2f|%5c)\\.\\.?(/|\\\\\\\\|%2f|%5c|;|%3b|$) }
-  http-request set-header X-Forwarded-For %[src]
-  http-request set-header X-Forwarded-Host %[req.hdr(host)]
-  http-request set-header X-Forwarded-Proto https if { ssl_fc }
-  http-request set-header X-Forwarded-Proto http if !{ ssl_fc }
-  http-request set-header X-Real-IP %[src]
-  http-request del-header Forwarded
-  http-request del-header Proxy
-  http-request set-var(txn.host) req.hdr(host),host_only,lower,rtrim(.)
-${site}
   http-request set-var(txn.path) path
   http-request set-var(txn.path) path,regsub(%2F,/,g) if { path -m sub %2F }
   http-request set-var(txn.place) var(txn.site),concat(,txn.path)

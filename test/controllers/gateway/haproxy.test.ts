@@ -229,3 +229,22 @@ it('logs and metrics tell the rules of a route apart, although they have one Ser
   expect(counts('client_errors')).toEqual([1, 0, 0, 0, 0]);
   expect(counts('server_errors')).toEqual([1, 0, 0, 0, 0]);
 });
+
+it.each(['127.0.0.1', '::1'])(
+  'a task is told that its client is %s, also behind a port for TLS',
+  async (at) => {
+    const host = 'shop.example';
+    const options = {
+      host: at,
+      port: ports.tls,
+      servername: host,
+      headers: { host },
+      rejectUnauthorized: false,
+    };
+    const said = await new Promise<string>((resolve, reject) => {
+      const asked = requestByTls({ ...options, agent: false }, (response) => resolve(text(response)));
+      asked.on('error', reject).end();
+    });
+    expect(JSON.parse(said).headers).toMatchObject({ 'x-forwarded-for': at, 'x-real-ip': at });
+  },
+);
