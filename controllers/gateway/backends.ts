@@ -13,6 +13,9 @@ type Mirror = NonNullable<HttpFilter['requestMirror']>;
 
 export interface FoundShare {
   share: Share;
+  /** `namespace/name:port`, and whether it has a server. */
+  service: string;
+  isReady: boolean;
   problem?: Problem;
 }
 
@@ -40,6 +43,8 @@ export function shareOf(
   const missing = route.kind === 'GRPCRoute' ? unavailable : broken;
   const without = (reason: string, message: string): FoundShare => ({
     share: { backend: missing, weight },
+    service: `${key}:${port}`,
+    isReady: false,
     problem: { reason, message },
   });
   const from = { kind: route.kind, namespace: route.object.metadata.namespace ?? '' };
@@ -71,7 +76,7 @@ export function shareOf(
     isOther ? { ...at, protocol } : at,
   ]);
   backends.set(backend, new Map(servers));
-  return { share: { backend, weight } };
+  return { share: { backend, weight }, service: `${key}:${port}`, isReady: servers.length > 0 };
 }
 
 /** Who gets copies of requests, by a filter RequestMirror. */

@@ -4,7 +4,7 @@
  *
  * Invariant: everything in `routes` was checked or made here, and is safe in the proxies' files and on their socket.
  */
-import type { ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
+import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
@@ -19,8 +19,9 @@ import {
   type Server,
   unavailable,
 } from '../ingress/routes.ts';
+import { emptySummary, type Summary } from '../ingress/summary.ts';
 import { type Attachment, attachmentsOf } from './attachments.ts';
-import { copiesFor, shareOf } from './backends.ts';
+import { copiesFor, type FoundShare, shareOf } from './backends.ts';
 import { closest, overlap } from './hostnames.ts';
 import { isServed, type JudgedListener, judgeListeners } from './listeners.ts';
 import { addPlaces, type Candidate } from './places.ts';
@@ -46,6 +47,7 @@ export interface GatewayDecision {
   listeners: readonly (JudgedListener & { attachedRoutes: number })[];
   verdicts: readonly RouteVerdict[];
   routes: Routes;
+  summary: Summary;
 }
 
 export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDecision {
@@ -65,7 +67,7 @@ export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDec
       ),
     ).size;
   return {
-    ...{ gateway, verdicts: draft.verdicts, routes: draft.routes },
+    ...{ gateway, verdicts: draft.verdicts, routes: draft.routes, summary: draft.summary },
     listeners: listeners.map((listener) => ({ ...listener, attachedRoutes: attached(listener.name) })),
   };
 }
@@ -89,6 +91,7 @@ interface ReadRules {
 
 class Draft {
   readonly verdicts: RouteVerdict[] = [];
+  readonly summary = emptySummary();
   readonly routes = {
     hosts: new Map<string, string>(),
     exact: new Map<string, string>(),
@@ -105,6 +108,8 @@ class Draft {
   readonly #listeners: readonly JudgedListener[];
   readonly #sites = new Map<string, Site>();
   readonly #rules = new Map<object, ReadRules>();
+  /** By route. */
+  readonly #named = new Map<object, FoundShare[]>();
 
   constructor(listeners: readonly JudgedListener[], world: GatewayWorld) {
     this.#world = world;
@@ -127,6 +132,9 @@ class Draft {
         : this.#addConnections(route, attachment);
     if (unresolved) verdict.unresolved = unresolved;
     if (!problem) Object.assign(verdict, found);
+    if (verdict.refusal) return;
+    for (const { service, isReady } of this.#named.get(route.object) ?? [])
+      this.summary.backends.set(service, isReady);
   }
 
   finish(): void {
@@ -185,7 +193,8 @@ class Draft {
     const showing = this.#listeners.filter((each) => each.certificates.length > 0);
     const isNext = (host: string): boolean =>
       !taken.has(host) && closest(showing, (each) => each.hostname, host)?.hostname === hostname;
-    for (const { key, pem, hosts } of certificates) {
+    for (const { key, pem, hosts, certificate } of certificates) {
+      this.summary.certificates.push(certificate);
       const known = this.routes.certificates.get(key);
       const free = hosts.filter(isNext);
       for (const host of free) taken.add(host);
@@ -245,14 +254,12 @@ class Draft {
     if (known) return known;
     let unresolved: Problem | undefined;
     const passedOver: string[] = [];
-    const { backends, retries } = this.routes;
     const rules = (route.object.spec.rules ?? []).map((rule, index) => {
       const { retry, passedOver: words } = retryOf(rule);
       passedOver.push(...words.map((each) => `rule ${index} ${each}`));
       const shares = (rule.backendRefs ?? []).map((reference) => {
-        const found = shareOf(route, reference, { world: this.#world, backends, retry });
+        const found = this.#shareOf(route, reference, retry);
         unresolved ??= found.problem;
-        if (retry && !found.problem) retries.set(found.share.backend, retry);
         return found.share;
       });
       const copies = (rule.filters ?? []).flatMap(({ requestMirror }) => {
@@ -270,6 +277,14 @@ class Draft {
     return read;
   }
 
+  #shareOf(route: Route, reference: BackendReference, retry?: Retry): FoundShare {
+    const { backends, retries } = this.routes;
+    const found = shareOf(route, reference, { world: this.#world, backends, retry });
+    if (retry && !found.problem) retries.set(found.share.backend, retry);
+    this.#named.set(route.object, [...(this.#named.get(route.object) ?? []), found]);
+    return found;
+  }
+
   /** The older route has the port, or the host. */
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,
@@ -277,7 +292,7 @@ class Draft {
   ): Omit<RouteVerdict, 'route' | 'parent'> {
     let unresolved: Problem | undefined;
     const shares = (route.object.spec.rules[0]?.backendRefs ?? []).map((reference): Share => {
-      const found = shareOf(route, reference, { world: this.#world, backends: this.routes.backends });
+      const found = this.#shareOf(route, reference);
       unresolved ??= found.problem;
       return found.problem ? { ...found.share, backend: refused } : found.share;
     });

@@ -16,6 +16,7 @@ export interface ServedCertificate {
   /** `namespace/name` of its Secret. */
   key: string;
   pem: string;
+  certificate: X509Certificate;
   hosts: readonly string[];
 }
 
@@ -163,7 +164,7 @@ function certificatesOf(
     const found = secret(key);
     const read = found ? certificateIn(found) : { problem: 'does not exist' };
     if ('problem' in read) invalid(`Secret ${key} ${read.problem}`);
-    else certificates.push({ key, pem: read.pem, hosts: hostsOf(read.certificate, hostname) });
+    else certificates.push({ key, ...read, hosts: hostsOf(read.certificate, hostname) });
   }
   // One that is for none of its hosts is shown all the same: clients then say what is wrong with it.
   if (hostname && !certificates.some(({ hosts }) => hosts.includes(hostname)))

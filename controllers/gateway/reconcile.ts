@@ -11,6 +11,7 @@ import {
 } from '../../api/kinds/gateways/gateway-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
+  EndpointSlice,
   Gateway,
   GatewayClass,
   GRPCRoute,
@@ -26,13 +27,16 @@ import {
   TCPRoute,
   TLSRoute,
 } from '../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
+import { byLabel } from '../../client/object-cache.ts';
 import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
 import type { Problem } from '../ingress/routes.ts';
+import { changedAnnotations } from '../ingress/summary.ts';
 import { decideGateway, type GatewayDecision, type RouteVerdict } from './decide-gateway.ts';
 import { identityOf, isProxy, jobFor, serviceFor, wantedAddress } from './proxies.ts';
 import { classStatus, gatewayStatus, parentStatus, type Reach } from './statuses.ts';
@@ -57,6 +61,7 @@ export const gatewayController = () =>
     .watches(ReferenceGrant, () => together)
     .watches(Namespace, () => together)
     .watches(Service, () => together)
+    .watches(EndpointSlice, (_slice, { cache }) => (cache(Gateway).list().length > 0 ? together : []))
     .watches(
       Secret,
       () => together,
@@ -72,6 +77,7 @@ export const gatewayController = () =>
       () => together,
       ({ object }) => isProxy(object),
     )
+    .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
     .options({ name: 'gateway', concurrency: 1, gatherMs: 100 })
     .reconcileKey((_key, context) => reconcileAll(context));
 
@@ -94,6 +100,7 @@ async function reconcileAll(context: Context): Promise<Result | undefined> {
     isRefused ||= refusal !== undefined;
     const reach = { ...reachOf(decision, context), ...(refusal ? { problem: refusal } : {}) };
     await say(Gateway, decision.gateway, { status: gatewayStatus(decision, reach, clock.now()), context });
+    await summarize(decision, context);
   }
   await tellRoutes(
     world,
@@ -120,8 +127,12 @@ function worldOf({ cache }: Context): GatewayWorld {
     labels: (namespace) => cache(Namespace).get(namespace)?.metadata.labels ?? {},
     service: (key) => cache(Service).get(key),
     secret: (key) => cache(Secret).get(key),
-    // Which tasks there are is no matter of a status.
-    slices: () => [],
+    slices: (key) => {
+      const [namespace, name = ''] = key.split('/');
+      return cache(EndpointSlice)
+        .by('service-name', name)
+        .filter(({ metadata }) => metadata.namespace === namespace);
+    },
   };
 }
 
@@ -137,9 +148,22 @@ async function say<T extends KubeObject & { status: object }>(
   const body = { metadata: { resourceVersion }, status };
   await ignoringChanges(() =>
     context.client.patch(resource, place, { type: 'merge', body }, { subresource: 'status' }),
-  ).catch((error: unknown) => {
-    if (!isRefusal(error)) throw error;
-  });
+  ).catch(unlessRefused);
+}
+
+function unlessRefused(error: unknown): void {
+  if (!isRefusal(error)) throw error;
+}
+
+/** Apart from the status: as with custom kinds, a write of that leaves annotations as they are. */
+async function summarize({ gateway, summary }: GatewayDecision, { client }: Context): Promise<void> {
+  const annotations = changedAnnotations(gateway, summary);
+  if (Object.keys(annotations).length === 0) return;
+  const { namespace = '', name } = gateway.metadata;
+  const body = { metadata: { annotations } };
+  await ignoringChanges(() => client.patch(Gateway, { namespace, name }, { type: 'merge', body })).catch(
+    unlessRefused,
+  );
 }
 
 async function remove(

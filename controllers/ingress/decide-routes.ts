@@ -29,6 +29,7 @@ import {
   type Server,
   unavailable,
 } from './routes.ts';
+import { emptySummary, type Summary } from './summary.ts';
 
 export interface World {
   ingresses: readonly Ingress[];
@@ -46,6 +47,7 @@ export interface Decision {
   routes: Routes;
   /** By `namespace/name` of the Ingress, of each that is ours. */
   problems: ReadonlyMap<string, readonly Problem[]>;
+  summaries: ReadonlyMap<string, Summary>;
 }
 
 type Path = NonNullable<NonNullable<NonNullable<Ingress['spec']>['rules']>[number]['http']>['paths'][number];
@@ -86,6 +88,7 @@ const maxPathLength = 4_000;
 
 class Draft implements Decision {
   readonly problems = new Map<string, Problem[]>();
+  readonly summaries = new Map<string, Summary>();
   readonly routes = {
     hosts: new Map<string, string>(),
     exact: new Map<string, string>(),
@@ -110,6 +113,7 @@ class Draft implements Decision {
 
   addRules(ingress: Ingress): void {
     this.problems.set(keyOf(ingress), []);
+    this.summaries.set(keyOf(ingress), emptySummary());
     for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
       if (site === undefined) continue;
@@ -160,6 +164,7 @@ class Draft implements Decision {
         );
         continue;
       }
+      this.summaries.get(keyOf(ingress))?.certificates.push(read.certificate);
       const wanted = (hosts.length > 0 ? hosts : namesOf(read.certificate)).map((host) => host.toLowerCase());
       const allowed = wanted.filter((host) => this.#siteFor(ingress, host) !== undefined);
       const other = allowed.find((host) => !read.certificate.checkHost(host.replace(/^\*/, 'any')));
@@ -249,6 +254,8 @@ class Draft implements Decision {
     }
     const key = `${ingress.metadata.namespace}/${wanted.name}`;
     const found = backendOf(this.#world.service(key), wanted, () => this.#world.slices(key));
+    const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
+    this.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
     if (found.problem)
       this.#tell(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
     if (found.port === undefined) return unavailable;

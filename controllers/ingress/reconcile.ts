@@ -30,6 +30,7 @@ import { decideRoutes, servedIngresses, type World } from './decide-routes.ts';
 import { keptOutBy } from './kept-out.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
 import type { Problem } from './routes.ts';
+import { changedAnnotations, emptySummary } from './summary.ts';
 import { ToldProblems } from './told-problems.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
@@ -89,13 +90,15 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
   }
   delete memory.idleMs;
   await keepProxies(true, context);
-  const { problems } = decideRoutes(world);
+  const { problems, summaries } = decideRoutes(world);
   const { addresses, problem } = proxiesOf(context);
   const loadBalancer = { ingress: addresses.map((ip) => ({ ip })) };
   const refused = new Map<Ingress, Problem>();
   for (const ingress of ingresses) {
-    if (isDeepStrictEqual(ingress.status?.loadBalancer ?? { ingress: [] }, loadBalancer)) continue;
-    const body = { status: { loadBalancer } };
+    const annotations = changedAnnotations(ingress, summaries.get(keyOf(ingress)) ?? emptySummary());
+    const isThere = isDeepStrictEqual(ingress.status?.loadBalancer ?? { ingress: [] }, loadBalancer);
+    if (isThere && Object.keys(annotations).length === 0) continue;
+    const body = { metadata: { annotations }, status: { loadBalancer } };
     const { namespace = '', name } = ingress.metadata;
     await ignoringChanges(() =>
       context.client.patch(Ingress, { namespace, name }, { type: 'merge', body }, { subresource: 'status' }),

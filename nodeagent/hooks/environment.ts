@@ -91,7 +91,7 @@ function textOf(
 export function ownVariables(
   { task }: Pick<TaskRecord, 'task'>,
   { ports = [] }: Pick<Container, 'ports'>,
-  node: Pick<NodeFacts, 'name' | 'address'>,
+  node: Pick<NodeFacts, 'name' | 'address' | 'secondAddress'>,
 ): Record<string, string> {
   const { metadata, spec } = task;
   const first = ports[0];

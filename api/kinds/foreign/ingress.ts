@@ -5,9 +5,9 @@ import { dnsSubdomainError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
 import { names } from '../names.ts';
-import { certificateStatusAnnotation } from './certificate-names.ts';
 import { ingressClassAnnotation } from './ingress-names.ts';
 import { messageKind, shown } from './message-kind.ts';
+import { backendsCell, certificateCell } from './way-in-columns.ts';
 
 export interface IngressBackend {
   resource?: { kind: string; name: string };
@@ -47,11 +47,8 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
         (status.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname).join(','),
     ],
     ['Ports', 'Where it listens.', ({ spec }) => (spec?.tls?.length ? '80, 443' : '80')],
-    [
-      'Certificate',
-      'How far those are that come by themselves.',
-      ({ metadata }) => metadata.annotations?.[certificateStatusAnnotation]?.split(': ')[0],
-    ],
+    ['Certificate', 'When the first ends, or how far those are that come by themselves.', certificateCell],
+    ['Backends', 'How many of its services have a ready task.', backendsCell],
   ],
   validate: ({ spec = {} }) => [
     ...(spec.defaultBackend || spec.rules?.length

@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { backendsCell, certificateCell } from '../foreign/way-in-columns.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -189,6 +190,13 @@ export const gatewayKind = defineKind<Gateway>({
       type: 'string',
       description: 'Whether it is served.',
       cell: ({ status }) => conditionOf(status.conditions, 'Programmed')?.status ?? '',
+    },
+    { name: 'Certificate', type: 'string', description: 'When the first ends.', cell: certificateCell },
+    {
+      name: 'Backends',
+      type: 'string',
+      description: 'How many services of its routes have a ready task.',
+      cell: backendsCell,
     },
     ageColumn,
   ],

@@ -58,7 +58,8 @@ test('a Gateway gets proxies and an address, says so, and leaves nothing', async
     async () => expect(await gatewayReasons()).toMatchObject({ Programmed: 'Programmed' }),
     patience,
   );
-  const { status } = await plane.client.get(Gateway, place);
+  const { metadata, status } = await plane.client.get(Gateway, place);
+  expect(metadata.annotations).toEqual({ 'gantry.dev/ready-backends': '0/0' });
   expect(status.addresses).toEqual([{ type: 'IPAddress', value: '192.0.2.7' }]);
   await plane.client.delete(Gateway, place);
   await vi.waitFor(async () => {
