@@ -4,6 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Gateway, HTTPRoute } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -13,6 +14,7 @@ import { LocalCluster } from './local-cluster.ts';
 const cluster = new LocalCluster('gateway');
 let directory: string;
 let address: string;
+let ipv6Address: string;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'gantry-gateway-'));
@@ -84,7 +86,8 @@ spec:
               mkdir -p /www/cgi-bin /www/inner
               echo ${name} | tee /www/index.html > /www/inner/index.html
               printf '#!/bin/sh\\necho; echo ${name} $HTTP_X_ADDED\\n' > /www/cgi-bin/headers
-              chmod +x /www/cgi-bin/headers
+              printf '#!/bin/sh\\necho; echo $HTTP_X_REAL_IP\\n' > /www/cgi-bin/client
+              chmod +x /www/cgi-bin/*
               exec httpd -f -p 8080 -h /www
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
 `;
@@ -135,9 +138,13 @@ spec:
     ['http', 1],
     ['other', 0],
   ]);
-  const { stdout } = await cluster.kubectl('get', 'gateway,httproute');
-  expect(stdout).toMatch(new RegExp(`gateway\\S+/shop +gantry +${address} +True`));
-  expect(stdout).toMatch(/httproute\S+\/shop +\["shop\.example"\]/);
+  ipv6Address = status.addresses?.[1]?.value ?? '';
+  await vi.waitFor(async () => {
+    const { stdout } = await cluster.kubectl('get', 'gateway,httproute');
+    // The third is one that it may not name.
+    expect(stdout).toMatch(new RegExp(`gateway\\S+/shop +gantry +${address},${ipv6Address} +True +2/3 `));
+    expect(stdout).toMatch(/httproute\S+\/shop +\["shop\.example"\]/);
+  }, patience);
 });
 
 it('requests get where the rules say', async () => {
@@ -155,6 +162,15 @@ it('requests get where the rules say', async () => {
   });
   expect((await ask('/', { host: 'other.example' })).status).toBe(404);
   expect((await ask('/', {}, 8080)).status).toBe(404);
+});
+
+it('it is reached by IPv6 too, and tasks are told who asks', async () => {
+  // Without a route of its own the address would lead out of this machine.
+  expect((await execa('ip', ['route', 'get', ipv6Address])).stdout).toContain('dev gtry-');
+  const curl = ['-gsS', '-m', '3', '-H', 'Host: shop.example', `http://[${ipv6Address}]/cgi-bin/client`];
+  await vi.waitFor(async () => {
+    expect((await execa('curl', curl)).stdout).toBe(`${cluster.record.bridge?.prefix}::1`);
+  }, patience);
 });
 
 it('a Service of another namespace is reached once a ReferenceGrant there allows it', async () => {

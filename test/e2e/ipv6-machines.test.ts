@@ -6,11 +6,13 @@ import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;
+/** Beside the cluster, on the same link. */
+let visitor: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
-  const made = await separateMachines('first', 'second');
-  ({ first, second } = made.machines);
+  const made = await separateMachines('first', 'second', 'visitor');
+  ({ first, second, visitor } = made.machines);
   remove = made.remove;
   const { stdout } = await first.run('server', '--node-name', 'n1', '--address', first.ipv6Address);
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
@@ -57,4 +59,36 @@ it('runs tasks on both, which reach each other and services by IPv6', async () =
   const url = `http://[${task.status.addresses?.[0]}]:8080/`;
   const { stdout } = await first.gantry('exec', 'web-0-0', '--', 'curl', '-gsS', '--max-time', '5', url);
   expect(stdout.trim()).toBe('web-1-0');
+});
+
+it('an Ingress is served on both, and leads to the tasks of both', async () => {
+  await first.apply({
+    ...{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata: { name: 'web' } },
+    spec: { defaultBackend: { service: { name: 'web', port: { number: 80 } } } },
+  });
+  await vi.waitFor(async () => {
+    const { stdout } = await first.gantry('get', 'ingress', 'web');
+    expect(stdout).toContain(`${first.ipv6Address},${second.ipv6Address}`);
+  }, patience);
+  const seen = new Set<string | undefined>();
+  await vi.waitFor(async () => {
+    seen.add(await first.ask(`http://[${second.ipv6Address}]/`));
+    expect([...seen]).toEqual(expect.arrayContaining(['web-0-0', 'web-1-0']));
+  }, patience);
+});
+
+it('a load balancer is open to those that it names, and another machine takes its address over', async () => {
+  await first.run('server', '--load-balancer-addresses', '2001:db8:7::200');
+  const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';
+  await first.gantry('label', 'node/n1', `${excluded}=true`);
+  const patch = (spec: object) => first.gantry('patch', 'service/web', '-p', JSON.stringify({ spec }));
+  const loadBalancerSourceRanges = [`${visitor.ipv6Address}/128`];
+  await patch({ type: 'LoadBalancer', externalTrafficPolicy: 'Local', loadBalancerSourceRanges });
+  const ask = () => visitor.ask('http://[2001:db8:7::200]/');
+  await vi.waitFor(async () => expect(await ask()).toBe('web-1-0'), patience);
+  await first.gantry('label', 'node/n1', `${excluded}-`);
+  await first.gantry('label', 'node/n2', `${excluded}=true`);
+  await vi.waitFor(async () => expect(await ask()).toBe('web-0-0'), patience);
+  await patch({ loadBalancerSourceRanges: ['2001:db8:8::/64'] });
+  await vi.waitFor(async () => expect(await ask()).toBeUndefined(), patience);
 });

@@ -830,6 +830,15 @@ exec haproxy -db -f /tmp/cfg`;
     expect(answered.map(([, task]) => task)).toContain('fast-0-1');
   });
 
+  it('is served by IPv6 too, and shows that its backend is ready', async () => {
+    const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
+    const address = status.loadBalancer?.ingress?.at(-1)?.ip ?? '';
+    expect(address).toContain(`${cluster.record.bridge?.prefix}::`);
+    await vi.waitFor(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-1$/), patience);
+    expect((await cluster.kubectl('get', 'ingress', 'fast')).stdout).toMatch(/ 80 +1\/1 /);
+    agent.destroy();
+  });
+
   it('gives the canaries of an update their share of the requests, until it is promoted', async () => {
     const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
     const address = status.loadBalancer?.ingress?.[0]?.ip ?? '';
