@@ -1,6 +1,9 @@
 /** How an Ingress or a Gateway is, in the few words that `get` has room for. Pure. */
 import type { X509Certificate } from 'node:crypto';
-import { certificateEndAnnotation, readyBackendsAnnotation } from '../../api/kinds/foreign/way-in-columns.ts';
+import {
+  certificateEndAnnotation,
+  readyBackendsAnnotation,
+} from '../../api/kinds/services/way-in-columns.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 
 export interface Summary {

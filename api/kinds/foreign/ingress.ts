@@ -5,9 +5,10 @@ import { dnsSubdomainError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
 import { names } from '../names.ts';
+import { backendsCell, certificateCell } from '../services/way-in-columns.ts';
+import { certificateStatusAnnotation } from './certificate-names.ts';
 import { ingressClassAnnotation } from './ingress-names.ts';
 import { messageKind, shown } from './message-kind.ts';
-import { backendsCell, certificateCell } from './way-in-columns.ts';
 
 export interface IngressBackend {
   resource?: { kind: string; name: string };
@@ -47,7 +48,13 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
         (status.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname).join(','),
     ],
     ['Ports', 'Where it listens.', ({ spec }) => (spec?.tls?.length ? '80, 443' : '80')],
-    ['Certificate', 'When the first ends, or how far those are that come by themselves.', certificateCell],
+    [
+      'Certificate',
+      'When the first ends, or how far those are that come by themselves.',
+      (ingress) =>
+        ingress.metadata.annotations?.[certificateStatusAnnotation]?.split(': ')[0] ??
+        certificateCell(ingress),
+    ],
     ['Backends', 'How many of its services have a ready task.', backendsCell],
   ],
   validate: ({ spec = {} }) => [

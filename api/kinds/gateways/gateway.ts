@@ -3,8 +3,8 @@ import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { backendsCell, certificateCell } from '../foreign/way-in-columns.ts';
 import { names } from '../names.ts';
+import { backendsCell, certificateCell } from '../services/way-in-columns.ts';
 import {
   closedObject,
   count,

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   ConfigMap,
+  EndpointSlice,
   Gateway,
   GatewayClass,
   HTTPRoute,
@@ -111,6 +112,30 @@ test('one whose proxies or address are refused says why, and keeps no other wait
     expect(conditions[1]).toMatchObject({ reason: 'NoResources', message: expect.stringContaining('few') });
     const { parents } = (await plane.client.get(HTTPRoute, { namespace: 'default', name: 'a' })).status;
     expect(parents).toHaveLength(1);
+  }, patience);
+});
+
+test('a route says when the tasks of a mirror speak what copies do not', async () => {
+  const metadata = { namespace: 'default', name: 'copy' };
+  await plane.client.create(Service, {
+    metadata,
+    spec: { ports: [{ port: 80, appProtocol: 'https' }] },
+  } as never);
+  await plane.client.create(EndpointSlice, {
+    metadata: { ...metadata, labels: { 'kubernetes.io/service-name': 'copy' } },
+    addressType: 'IPv4',
+    ports: [{ name: '', port: 8443, protocol: 'TCP' }],
+    endpoints: [{ addresses: ['192.0.2.5'] }],
+  } as never);
+  await createGateway();
+  const filters = [{ type: 'RequestMirror', requestMirror: { backendRef: { name: 'copy', port: 80 } } }];
+  await plane.client.create(HTTPRoute, {
+    metadata,
+    spec: { parentRefs: [{ name: 'web' }], rules: [{ filters }] },
+  } as never);
+  await vi.waitFor(async () => {
+    const { parents } = (await plane.client.get(HTTPRoute, metadata)).status;
+    expect(reasonsOf(parents[0]?.conditions)).toMatchObject({ ResolvedRefs: 'UnsupportedProtocol' });
   }, patience);
 });
 

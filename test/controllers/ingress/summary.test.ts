@@ -1,6 +1,6 @@
 /** What `get` shows of Ingresses and Gateways. */
 import { expect, it } from 'vitest';
-import { backendsCell, certificateCell } from '../../../api/kinds/foreign/way-in-columns.ts';
+import { backendsCell, certificateCell } from '../../../api/kinds/services/way-in-columns.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';

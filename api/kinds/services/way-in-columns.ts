@@ -1,6 +1,5 @@
 /** What `get` shows of an Ingress or a Gateway beyond its status, whose fields are not ours: annotations that its controller writes. */
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { certificateStatusAnnotation } from './certificate-names.ts';
 
 /** `1/2`: of the ports of Services that it leads to, how many have a task that takes requests. */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
@@ -10,9 +9,7 @@ export const certificateEndAnnotation = 'gantry.dev/certificate-end';
 export const backendsCell = ({ metadata }: KubeObject): string =>
   metadata.annotations?.[readyBackendsAnnotation] ?? '';
 
-/** Of those that come by themselves, more is known. */
-export function certificateCell({ metadata: { annotations = {} } }: KubeObject): string {
-  const [automatic] = annotations[certificateStatusAnnotation]?.split(': ') ?? [];
-  const day = annotations[certificateEndAnnotation];
-  return automatic ?? (day === undefined ? '' : `until ${day}`);
+export function certificateCell({ metadata }: KubeObject): string {
+  const day = metadata.annotations?.[certificateEndAnnotation];
+  return day === undefined ? '' : `until ${day}`;
 }
