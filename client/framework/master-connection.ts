@@ -93,7 +93,6 @@ export class MasterConnection {
       method: 'POST',
       ...(ca === undefined ? {} : { ca }),
       ...(credentials === undefined ? {} : { auth: credentials }),
-      ...(signal ? { signal } : {}),
       headers: {
         'content-type': 'application/json',
         accept: 'application/json',
@@ -104,6 +103,10 @@ export class MasterConnection {
     return new Promise((resolve, reject) => {
       const outgoing: ClientRequest = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, options);
       const limit = clock.after(deadlineMs, () => outgoing.destroy(new Error('no answer in time')));
+      // Not by the option `signal`: its error would go to a socket whose answer is complete, where nobody listens for it.
+      const abort = (): void => void outgoing.destroy();
+      signal?.addEventListener('abort', abort, { once: true });
+      outgoing.once('close', () => signal?.removeEventListener('abort', abort));
       outgoing.once('response', (answer) => {
         limit.cancel();
         resolve(answer);
@@ -112,7 +115,8 @@ export class MasterConnection {
         limit.cancel();
         reject(new ApiError('ServiceUnavailable', `${this.#url}: ${error.message}`, {}, error));
       });
-      outgoing.end(body);
+      if (signal?.aborted) abort();
+      else outgoing.end(body);
     });
   }
 }

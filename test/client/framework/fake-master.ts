@@ -49,6 +49,11 @@ export class FakeMaster {
     this.#stream?.write(encodeRecord(Buffer.from(JSON.stringify(event))));
   }
 
+  /** In good order, as a master does that has no more to say. */
+  end(): void {
+    this.#stream?.end();
+  }
+
   hangUp(): void {
     this.#stream?.destroy();
   }

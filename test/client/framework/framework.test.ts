@@ -1,4 +1,5 @@
 /** A program's framework beside a master that a test plays: what it hears, what it says, and when. */
+import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../api/meta/clock.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
@@ -171,6 +172,16 @@ it('goes where the leader is, and ends when that one will not have it', async ()
   await expect(framework({ name: 'a', master: leader.url, logger: silentLogger }).run()).rejects.toThrow(
     'Unauthorized',
   );
+});
+
+it('ends with an error of its own when its object is deleted, and no socket takes the process along', async () => {
+  const { master, ended } = await running(() => {});
+  await master.next('SUBSCRIBE');
+  master.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
+  master.end();
+  await expect(ended).rejects.toThrow('Framework has been removed');
+  // An error that nobody listens for would fail the run by now.
+  await setImmediate();
 });
 
 it('hears of offers that are withdrawn, of messages and of nodes that are gone', async () => {
