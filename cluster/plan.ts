@@ -187,7 +187,8 @@ async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<nu
 async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<number | undefined> {
   const { mesos } = options;
   if (!mesos && known?.mesosPort === undefined) return undefined;
-  const given = typeof mesos === 'string' ? mesos : undefined;
+  // 0 is any that is free, as everywhere: but schedulers have to be told which.
+  const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
   const port = wholeNumber('--mesos', given, known?.mesosPort ?? defaultMesosPort, 65535);
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
   if (given === undefined) return ports.reserve(port);

@@ -33,6 +33,10 @@ describe('the plan of a cluster', () => {
     expect(new Set(record.nodes.map(({ port }) => port)).size).toBe(3);
   });
 
+  it('names a port for schedulers of Mesos when any will do: nobody could find port 0', async () => {
+    expect((await plan({ mesos: '0' })).mesosPort).toBeGreaterThan(0);
+  });
+
   it('keeps the nodes that node pools have fetched, beside its own', async () => {
     const known = await plan({ nodes: '1' });
     const machine = { index: 101, agentFlags: ['labels=pool=big'] };
