@@ -106,12 +106,18 @@ async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answ
         told.set(task, parseExposition(await ask(task, metrics, context)));
       } catch (error) {
         context.signal.throwIfAborted();
-        failure = `${task.metadata.name} does not answer: ${messageOf(error)}`;
+        failure = `${task.metadata.name} does not answer: ${firstWords(messageOf(error))}`;
       }
     }
   };
   await Promise.all(Array.from({ length: askedAtOnce }, work));
   return { told, ...(failure === undefined ? {} : { failure }) };
+}
+
+/** What a task answers in place of metrics may be a whole page of HTML, and this goes into a condition. */
+function firstWords(text: string): string {
+  const lines = text.replace(/<[^>]*>/g, '').split('\n');
+  return (lines.find((line) => line.trim() !== '') ?? '').trim().slice(0, 200);
 }
 
 async function ask(

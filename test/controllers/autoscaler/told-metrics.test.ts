@@ -59,3 +59,16 @@ test('a counter counts as a rate, also when it began anew', async () => {
   }
   expect(seen).toEqual(['its rate is known when it has been read twice', 15, 1, 'no task tells it', 0.75]);
 });
+
+test('of a page that a task answers with in place of metrics, one line is told', async () => {
+  const tasks = [{ metadata: { namespace: 'default', name: 'web-0-0' }, status: { phase: 'Running' } }];
+  const stream = (): never => {
+    throw new Error(
+      '<HTML>\n<HEAD><TITLE>404 Not Found</TITLE></HEAD>\n<BODY>The URL was not found</BODY></HTML>',
+    );
+  };
+  const { signal } = new AbortController();
+  const context = { key: 'default/web', clock: new VirtualClock(), signal, client: { stream } };
+  const reader = new ToldMetrics().reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
+  await expect(reader({ name: 'load' })).rejects.toThrow(/^web-0-0 does not answer: 404 Not Found$/);
+});
