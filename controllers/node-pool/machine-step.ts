@@ -42,7 +42,8 @@ export interface Terms {
 }
 
 /** For a provider that fails. */
-const callBackoff = { baseMs: 5_000, maxMs: 300_000 };
+export const longestPauseMs = 300_000;
+const callBackoff = { baseMs: 5_000, maxMs: longestPauseMs };
 /** In the middle of its range: what is decided depends on nothing but what is seen. */
 const evenly = { next: () => 0.5 };
 

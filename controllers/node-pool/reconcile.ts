@@ -21,6 +21,7 @@ import {
 import { byLabel } from '../../client/object-cache.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { actOnPool } from './act.ts';
+import { ClockJumps } from './clock-jumps.ts';
 import { decidePool } from './decide.ts';
 import { Losses } from './losses.ts';
 import { nextLookMs } from './next-look.ts';
@@ -80,6 +81,7 @@ const whenItComesOrGoes: Predicate<Task> = (change) =>
 class PoolReconciler {
   readonly #calls: ProviderCalls;
   readonly #losses = new Losses();
+  readonly #jumps = new ClockJumps();
   /** Why tasks could not leave, by uid. */
   readonly #refusals = new Map<string, string>();
 
@@ -95,13 +97,16 @@ class PoolReconciler {
     const calls = this.#calls;
     calls.forget(pool);
     const view = await this.#look(pool, context);
-    const { status, steps, happenings } = decidePool(pool, view);
+    const timed = this.#jumps.follow(pool, clock);
+    const { status, steps, happenings } = decidePool(timed.pool, view);
     const isNew = !isDeepStrictEqual(status, pool.status);
     const recorded = isNew ? await client.updateStatus(NodePool, { ...pool, status }) : pool;
+    timed.kept();
     for (const happening of happenings) events.record(pool, happening);
     if (recorded.metadata.deletionTimestamp !== undefined && status.machines?.length === 0) {
       if (recorded.metadata.finalizers?.includes(poolFinalizer))
         await client.update(NodePool, withoutFinalizer(recorded, poolFinalizer));
+      this.#jumps.forget(pool);
       return undefined;
     }
     await actOnPool(recorded, steps, {

@@ -40,10 +40,12 @@ export function withMeasured(
 ): Evidence | undefined {
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
-  const { sinceMs, atMs, containers } = before;
+  const { sinceMs, atMs } = before;
+  // Also when it is the clock that has jumped: peaks must not be forgotten at once.
+  const watched = paused(before, Math.max(atMs, nowMs - longestLookMs)).containers;
   const passedSeconds = Math.min(longestLookMs, Math.max(0, nowMs - atMs)) / 1000;
   const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerEvidence] => {
-    const known = containers[name] ?? unknown(nowMs);
+    const known = watched[name] ?? unknown(nowMs);
     return [
       name,
       {

@@ -34,6 +34,8 @@ const graceMs = 75_000;
 export class Frameworks {
   readonly #options: FrameworksOptions;
   readonly #startedMs: number;
+  /** By uid, of those that nobody speaks for: since when, as their status says it and on the clock that never jumps. */
+  readonly #absences = new Map<string, { since: string; monotonicMs: number }>();
 
   constructor(options: FrameworksOptions) {
     this.#options = options;
@@ -74,7 +76,9 @@ export class Frameworks {
 
   /** Brings all in step with who listens now. */
   async keep(): Promise<void> {
-    for (const framework of this.#options.cell.frameworks.cache.list()) {
+    const { cell } = this.#options;
+    for (const uid of this.#absences.keys()) if (!cell.framework(uid)) this.#absences.delete(uid);
+    for (const framework of cell.frameworks.cache.list()) {
       if (framework.metadata.deletionTimestamp !== undefined) continue;
       if (this.#isOver(framework)) await this.remove(framework);
       else await this.#writeStatus(framework);
@@ -105,11 +109,19 @@ export class Frameworks {
     const { clock, isListening } = this.#options;
     if (status.connected || status.disconnectedTime === undefined || isListening(metadata.uid ?? ''))
       return false;
-    const since = Date.parse(status.disconnectedTime);
-    return (
-      clock.now() >= since + spec.failoverTimeoutSeconds * 1000 &&
-      clock.monotonicMs() >= this.#startedMs + graceMs
-    );
+    const sinceMs = this.#absentSinceMs(metadata.uid ?? '', status.disconnectedTime);
+    const endMs = Math.max(sinceMs + spec.failoverTimeoutSeconds * 1000, this.#startedMs + graceMs);
+    return clock.monotonicMs() >= endMs;
+  }
+
+  /** The clock on the wall is asked once: no jump of it ends tasks, or keeps them. */
+  #absentSinceMs(uid: string, since: string): number {
+    const { clock } = this.#options;
+    const known = this.#absences.get(uid);
+    if (known?.since === since) return known.monotonicMs;
+    const monotonicMs = clock.monotonicMs() - Math.max(0, clock.now() - Date.parse(since));
+    this.#absences.set(uid, { since, monotonicMs });
+    return monotonicMs;
   }
 
   async #writeStatus(framework: Framework): Promise<void> {

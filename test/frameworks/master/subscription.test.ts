@@ -63,6 +63,19 @@ describe('a scheduler', () => {
     expect(third.isOver).toBe(true);
   });
 
+  it.each([-1, 1])(
+    'has its failover timeout, no more and no less, when the clock jumps by %i days',
+    async (days) => {
+      (await mesos.scheduler({ failover_timeout: 200 })).hangUp();
+      await advance(100);
+      mesos.cluster.clock.jump(days * 86_400_000);
+      await advance(90);
+      await expect(framework()).resolves.toBeDefined();
+      await advance(15);
+      await expect(framework()).rejects.toThrow(/not found/);
+    },
+  );
+
   it('is one of several of its name', async () => {
     const [first, second] = [await mesos.scheduler(), await mesos.scheduler()];
     expect(second.id).not.toBe(first.id);
