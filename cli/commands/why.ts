@@ -1,5 +1,5 @@
 /** `gantry why`: why a task is pending, a job waits in its queue or has the size it has, a node pool its machines, or a task does not reach another, and what would change that. Handed on to the code that can run the scheduler. */
-import { Job, NodePool } from '../../api/kinds/resources.ts';
+import { Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../api/meta/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -7,6 +7,7 @@ import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { whyPool } from '../nodes/pool-why.ts';
+import { whyReservation } from '../nodes/reservation-why.ts';
 import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { whyConnection } from '../tasks/connection-why.ts';
@@ -31,6 +32,8 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
   const { client, namespace } = session;
   const { kind, name } = await objectNamed(args, session);
   if (kind === NodePool.kind) return whyPool({ client, name, json: output === 'json' }, context);
+  if (kind === Reservation.kind)
+    return whyReservation({ client, key: { namespace, name }, json: output === 'json' }, context);
   const job = kind === Job.kind ? await jobNamed(name, session) : undefined;
   if (job && conditionOf(job.status.conditions, 'Admitted')?.status === 'False') {
     const { whyQueued } = await context.localCluster();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { NodePool } from '../../api/kinds/resources.ts';
+import { NodePool, Reservation } from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 const retryTime = '2030-01-01T00:05:00Z';
@@ -37,4 +37,21 @@ it('scale says how many machines it has at least', async () => {
 
 it('describe says when the provider is asked again', async () => {
   expect((await line.gantry('describe nodepool big')).out).toMatch(/^Next try: +2030-01-01T00:05:00Z$/m);
+});
+
+it('why says what has become of a reservation, and when it would fit', async () => {
+  const { client } = line.cluster;
+  const metadata = { namespace: 'default', name: 'night' };
+  const made = await client.create(Reservation, { metadata, spec: { count: 4, resources: { cpu: '4' } } });
+  const conditions = [
+    { type: 'Accepted', status: 'False' as const, reason: 'NoRoom', message: 'it is taken' },
+  ];
+  const status = { placed: 1, tasks: 0, earliest: retryTime, conditions };
+  await client.updateStatus(Reservation, { ...made, status });
+  expect((await line.gantry('why reservation/night')).out.split('\n')).toEqual([
+    'reservation default/night is NoRoom: it is taken',
+    '  units with room: 1 of 4; tasks in them: 0',
+    `  all would have room at ${retryTime}`,
+    '',
+  ]);
 });
