@@ -1,7 +1,7 @@
 /**
  * Mesos' v1 messages as they are numbered on the wire, in lines of their own notation (wire.ts reads it):
  *
- *   Message: number name type, …     without a type it is text; `!` must be there, `[]` is a list
+ *   Message: number name type, …     without a type it is text; `!` must be there, `[]` is a list, `{}` a map by text
  *   Words = number Word, …           one of these
  *
  * A line that begins with a space goes on with the one before. What is not listed is passed over when it comes.
@@ -149,6 +149,11 @@ Operation.Resources: 1 resources Resource[]
 Operation.Volumes: 1 volumes Resource[]
 Operation: 1 type OperationType, 2 launch Operation.Launch, 3 reserve Operation.Resources, 4 unreserve Operation.Resources,
   5 create Operation.Volumes, 6 destroy Operation.Volumes, 7 launch_group Operation.LaunchGroup, 12 id OperationID
+OperationState = 0 OPERATION_UNSUPPORTED, 1 OPERATION_PENDING, 2 OPERATION_FINISHED, 3 OPERATION_FAILED, 4 OPERATION_ERROR,
+  9 OPERATION_UNKNOWN
+UUID: 1 value! bytes
+OperationStatus: 1 operation_id OperationID, 2 state! OperationState, 3 message, 4 converted_resources Resource[], 5 uuid UUID,
+  6 agent_id AgentID
 Filters: 1 refuse_seconds double
 Offer: 1 id! OfferID, 2 framework_id! FrameworkID, 3 agent_id! AgentID, 4 hostname!, 5 resources Resource[], 6 executor_ids ExecutorID[],
   7 attributes Attribute[], 8 url URL, 9 unavailability Unavailability, 10 allocation_info Resource.AllocationInfo, 11 domain DomainInfo
@@ -168,6 +173,9 @@ scheduler.Call.Shutdown: 1 executor_id! ExecutorID, 2 agent_id! AgentID
 scheduler.Call.Acknowledge: 1 agent_id! AgentID, 2 task_id! TaskID, 3 uuid! bytes
 scheduler.Call.Task: 1 task_id! TaskID, 2 agent_id AgentID
 scheduler.Call.Reconcile: 1 tasks scheduler.Call.Task[]
+scheduler.Call.AcknowledgeOperation: 1 agent_id AgentID, 3 uuid! bytes, 4 operation_id! OperationID
+scheduler.Call.Operation: 1 operation_id! OperationID, 2 agent_id AgentID
+scheduler.Call.ReconcileOperations: 1 operations scheduler.Call.Operation[]
 scheduler.Call.Request: 1 requests Request[]
 scheduler.Message: 1 agent_id! AgentID, 2 executor_id! ExecutorID, 3 data! bytes
 scheduler.Call: 1 framework_id FrameworkID, 2 type scheduler.Call.Type, 3 subscribe scheduler.Call.Subscribe,
@@ -175,22 +183,24 @@ scheduler.Call: 1 framework_id FrameworkID, 2 type scheduler.Call.Type, 3 subscr
   8 acknowledge scheduler.Call.Acknowledge, 9 reconcile scheduler.Call.Reconcile, 10 message scheduler.Message,
   11 request scheduler.Call.Request, 13 accept_inverse_offers scheduler.Call.InverseOffers,
   14 decline_inverse_offers scheduler.Call.InverseOffers, 15 revive scheduler.Call.Roles, 16 suppress scheduler.Call.Roles,
+  17 acknowledge_operation_status scheduler.Call.AcknowledgeOperation, 18 reconcile_operations scheduler.Call.ReconcileOperations,
   19 update_framework scheduler.Call.Subscribe
 
 scheduler.Event.Type = 0 UNKNOWN, 1 SUBSCRIBED, 2 OFFERS, 3 RESCIND, 4 UPDATE, 5 MESSAGE, 6 FAILURE, 7 ERROR, 8 HEARTBEAT, 9 INVERSE_OFFERS,
-  10 RESCIND_INVERSE_OFFER
+  10 RESCIND_INVERSE_OFFER, 11 UPDATE_OPERATION_STATUS
 scheduler.Event.Subscribed: 1 framework_id! FrameworkID, 2 heartbeat_interval_seconds double, 3 master_info MasterInfo
 scheduler.Event.Offers: 1 offers Offer[]
 scheduler.Event.InverseOffers: 1 inverse_offers InverseOffer[]
 scheduler.Event.Rescind: 1 offer_id! OfferID
 scheduler.Event.RescindInverseOffer: 1 inverse_offer_id! OfferID
 scheduler.Event.Update: 1 status! TaskStatus
+scheduler.Event.UpdateOperation: 1 status! OperationStatus
 scheduler.Event.Failure: 1 agent_id AgentID, 2 executor_id ExecutorID, 3 status int32
 scheduler.Event.Error: 1 message!
 scheduler.Event: 1 type scheduler.Event.Type, 2 subscribed scheduler.Event.Subscribed, 3 offers scheduler.Event.Offers,
   4 rescind scheduler.Event.Rescind, 5 update scheduler.Event.Update, 6 message scheduler.Message, 7 failure scheduler.Event.Failure,
   8 error scheduler.Event.Error, 9 inverse_offers scheduler.Event.InverseOffers,
-  10 rescind_inverse_offer scheduler.Event.RescindInverseOffer
+  10 rescind_inverse_offer scheduler.Event.RescindInverseOffer, 11 update_operation_status scheduler.Event.UpdateOperation
 
 executor.Call.Type = 0 UNKNOWN, 1 SUBSCRIBE, 2 UPDATE, 3 MESSAGE, 4 HEARTBEAT
 executor.Call.Update: 1 status! TaskStatus

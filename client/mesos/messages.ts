@@ -285,6 +285,16 @@ export interface Operation {
   destroy?: { volumes?: Resource[] };
 }
 
+/** Of an operation on resources that has an id. Only one with a `uuid` is to be acknowledged. */
+export interface OperationStatus {
+  operation_id: Value;
+  state: 'OPERATION_FINISHED' | 'OPERATION_FAILED' | 'OPERATION_ERROR' | 'OPERATION_UNKNOWN';
+  message?: string;
+  converted_resources?: Resource[];
+  uuid?: Value;
+  agent_id?: Value;
+}
+
 export interface TaskReference {
   task_id: Value;
   agent_id?: Value;
@@ -304,6 +314,8 @@ export interface SchedulerCall {
   kill?: TaskReference & { kill_policy?: TaskInfo['kill_policy'] };
   shutdown?: { executor_id: Value; agent_id: Value };
   acknowledge?: { agent_id: Value; task_id: Value; uuid: string };
+  acknowledge_operation_status?: { agent_id?: Value; operation_id: Value; uuid: string };
+  reconcile_operations?: { operations?: { operation_id: Value; agent_id?: Value }[] };
   reconcile?: { tasks?: TaskReference[] };
   message?: { agent_id: Value; executor_id: Value; data: string };
   request?: { requests?: { agent_id?: Value; resources?: Resource[] }[] };
@@ -321,6 +333,7 @@ export type SchedulerEvent =
   | { type: 'RESCIND'; rescind: { offer_id: Value } }
   | { type: 'RESCIND_INVERSE_OFFER'; rescind_inverse_offer: { inverse_offer_id: Value } }
   | { type: 'UPDATE'; update: { status: TaskStatus } }
+  | { type: 'UPDATE_OPERATION_STATUS'; update_operation_status: { status: OperationStatus } }
   | { type: 'MESSAGE'; message: { agent_id: Value; executor_id: Value; data: string } }
   | { type: 'FAILURE'; failure: { agent_id?: Value; executor_id?: Value; status?: number } }
   | { type: 'ERROR'; error: { message: string } }

@@ -5,12 +5,16 @@
 import { type Namespace, parse, type Type } from 'protobufjs';
 import { definitions } from './definitions.ts';
 import { mesosJson, parseMesosJson } from './json.ts';
+import { operatorDefinitions } from './operator-definitions.ts';
 
 export type MessageName =
   | 'scheduler.Call'
   | 'scheduler.Event'
   | 'executor.Call'
   | 'executor.Event'
+  | 'master.Call'
+  | 'master.Response'
+  | 'master.Event'
   | 'FrameworkInfo'
   | 'ExecutorInfo'
   | 'TaskInfo'
@@ -43,7 +47,7 @@ let known: Namespace | undefined;
 
 /** Read when they are first needed: who only speaks of Mesos need not wait for it. */
 function typeOf(name: MessageName): Type {
-  known ??= readDefinitions(definitions);
+  known ??= readDefinitions(definitions + operatorDefinitions);
   return known.lookupType(plainName(name));
 }
 
@@ -62,9 +66,10 @@ function inProtobufsWords(line: string): string {
 }
 
 function field(text: string): string {
-  const [, number, name, required, type = 'string', list] =
-    /^(\d+) (\w+)(!)?(?: ([\w.]+)(\[\])?)?$/.exec(text) ?? [];
-  const rule = list ? 'repeated' : required ? 'required' : 'optional';
+  const [, number, name, required, type = 'string', many] =
+    /^(\d+) (\w+)(!)?(?: ([\w.]+)(\[\]|\{\})?)?$/.exec(text) ?? [];
+  if (many === '{}') return `map<string, ${plainName(type)}> ${name} = ${number};`;
+  const rule = many ? 'repeated' : required ? 'required' : 'optional';
   return `${rule} ${plainName(type)} ${name} = ${number};`;
 }
 

@@ -15,6 +15,8 @@ const parts: Readonly<Record<string, keyof SchedulerCall | undefined>> = {
   SHUTDOWN: 'shutdown',
   ACKNOWLEDGE: 'acknowledge',
   RECONCILE: 'reconcile',
+  ACKNOWLEDGE_OPERATION_STATUS: 'acknowledge_operation_status',
+  RECONCILE_OPERATIONS: 'reconcile_operations',
   MESSAGE: 'message',
   // The one client that makes this call puts its requests elsewhere, and nobody reads them.
   REQUEST: undefined,

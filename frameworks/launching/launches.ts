@@ -21,11 +21,14 @@ export interface Launch {
 export interface Refused {
   /** None for operations on resources. */
   infos: readonly TaskInfo[];
+  /** Of those on resources. */
+  operation?: Operation | undefined;
   error: LaunchError | OperationError;
 }
 
 interface Wanted {
   infos: readonly TaskInfo[];
+  operation?: Operation;
   /** Sets aside what it needs, and says how it is made. Throws LaunchError. */
   prepare: () => Omit<Launch, 'framework'>[];
 }
@@ -48,13 +51,13 @@ export function launchesOf(
   const reserved: ResourceAmounts = {};
   const framework = terms.framework.metadata.uid ?? '';
   const seen = new Set<string>();
-  for (const { infos, prepare } of operations.flatMap((operation) => wantedBy(operation, terms, reserved))) {
+  for (const { infos, operation, prepare } of operations.flatMap((one) => wantedBy(one, terms, reserved))) {
     try {
       for (const info of infos) check(info, terms, seen);
       launches.push(...prepare().map((launch) => ({ framework, ...launch })));
     } catch (error) {
       if (!(error instanceof LaunchError || error instanceof OperationError)) throw error;
-      refused.push({ infos, error });
+      refused.push({ infos, operation, error });
     }
   }
   return { launches, refused, reserved };
@@ -74,7 +77,7 @@ function wantedBy(operation: Operation, terms: LaunchTerms, reserved: ResourceAm
       addAmounts(reserved, convert(operation, { principal, role: terms.role }, terms.room));
       return [];
     };
-    return [{ infos: [], prepare }];
+    return [{ infos: [], operation, prepare }];
   }
   if (launch)
     return (launch.task_infos ?? []).map((info) => ({

@@ -5,11 +5,12 @@ import type { Clock } from '../../api/meta/clock.ts';
 import type { Logger } from '../../api/meta/logger.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import type { Filters, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';
+import type { Filters, Operation, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';
 import { acceptOffers } from '../launching/accepted-offers.ts';
 import type { Launcher } from '../launching/launcher.ts';
 import { type Launch, launchesOf, tasksOf } from '../launching/launches.ts';
 import { RemainingRoom } from '../launching/remaining-room.ts';
+import { convertedBy } from '../reservations/conversions.ts';
 import { usesReserved } from '../reservations/kept-room.ts';
 import type { Reservations } from '../reservations/reservations.ts';
 import { LaunchError } from '../tasks/launch.ts';
@@ -19,6 +20,7 @@ import { Executors } from './executors.ts';
 import type { Frameworks } from './frameworks.ts';
 import type { InverseOffers } from './inverse-offers.ts';
 import type { Offers } from './offers.ts';
+import type { OperationUpdates } from './operation-updates.ts';
 import { reconcile } from './reconciliation.ts';
 import type { Session } from './session.ts';
 import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
@@ -32,6 +34,7 @@ export interface CallContext {
   inverseOffers: InverseOffers;
   launcher: Launcher;
   updates: Updates;
+  operations: OperationUpdates;
   frameworks: Frameworks;
   reservations: Reservations;
   logger: Logger;
@@ -48,15 +51,25 @@ export const handlers: Readonly<Record<string, Handler>> = {
     }
   },
   ACCEPT_INVERSE_OFFERS: ({ inverseOffers }, session, { accept_inverse_offers: answer }) =>
-    inverseOffers.answer(session, answer?.inverse_offer_ids ?? [], refusedSeconds(answer)),
+    inverseOffers.answer(session, answer?.inverse_offer_ids ?? [], {
+      status: 'ACCEPT',
+      seconds: refusedSeconds(answer),
+    }),
   DECLINE_INVERSE_OFFERS: ({ inverseOffers }, session, { decline_inverse_offers: answer }) =>
-    inverseOffers.answer(session, answer?.inverse_offer_ids ?? [], refusedSeconds(answer)),
+    inverseOffers.answer(session, answer?.inverse_offer_ids ?? [], {
+      status: 'DECLINE',
+      seconds: refusedSeconds(answer),
+    }),
   REVIVE: ({ offers }, { id }, { revive }) => offers.revive(id, revive?.roles),
   SUPPRESS: ({ offers }, { id }, { suppress }) => offers.suppress(id, suppress?.roles),
   ACKNOWLEDGE: ({ updates }, session, { acknowledge }) =>
     updates.acknowledge(session, acknowledge?.task_id.value ?? '', acknowledge?.uuid ?? ''),
   RECONCILE: (context, session, call) =>
     reconcile(session, call.reconcile?.tasks ?? [], reconciling(context)),
+  ACKNOWLEDGE_OPERATION_STATUS: ({ operations }, { id }, { acknowledge_operation_status: call }) =>
+    operations.acknowledge(id, call?.operation_id.value ?? '', call?.uuid ?? ''),
+  RECONCILE_OPERATIONS: ({ operations }, { id }, { reconcile_operations: call }) =>
+    operations.reconcile(id, call?.operations ?? []),
   KILL: kill,
   SHUTDOWN: shutDownExecutor,
   MESSAGE: sendToExecutor,
@@ -66,11 +79,12 @@ export const handlers: Readonly<Record<string, Handler>> = {
   },
 };
 
-/** They are about tasks that calls before them may have launched. */
+/** They are about tasks that calls before them may have launched, or about their operations. */
 export const aboutTasks: ReadonlySet<string> = new Set([
   'KILL',
   'MESSAGE',
   'RECONCILE',
+  'RECONCILE_OPERATIONS',
   'SHUTDOWN',
   'TEARDOWN',
 ]);
@@ -99,6 +113,8 @@ async function accept(
     const why = { state: dropped(session), reason: 'REASON_INVALID_OFFERS' };
     const message = `Task launched with invalid offers: ${isUseless}`;
     tell(context, session, { infos: operations.flatMap(tasksOf), ...why, message });
+    const wrong = () => `Operation attempted with invalid offers: ${isUseless}`;
+    tellOperations(context, session, operations, { wrong });
     for (const room of rooms) offers.giveBack(room, 0);
     return;
   }
@@ -118,6 +134,8 @@ async function accept(
       context.logger.warn({ framework: session.framework.metadata.name }, `dropped an operation: ${message}`);
   }
   const failure = await changeReserved(context, node.metadata.name, reserved);
+  const wrong = (operation: Operation) => refused.find((one) => one.operation === operation)?.error.message;
+  tellOperations(context, session, operations, { wrong, failure, agent: node.metadata.name });
   const lost = failure === undefined ? [] : launches.filter(({ draft }) => usesReserved(draft));
   for (const { infos } of lost)
     tell(context, session, {
@@ -126,6 +144,39 @@ async function accept(
     });
   await launcher.launch(launches.filter((launch) => !lost.includes(launch)));
   for (const room of rooms) offers.giveBack(room, refusedSeconds(call));
+}
+
+interface Outcome {
+  /** Why an operation was not tried. */
+  wrong: (operation: Operation) => string | undefined;
+  /** Why those that were tried could not be done. */
+  failure?: string | undefined;
+  agent?: string;
+}
+
+/** Of those on resources that have an id; of launches, their tasks tell. */
+function tellOperations(
+  context: CallContext,
+  { id }: Session,
+  operations: readonly Operation[],
+  { wrong, failure, agent = '' }: Outcome,
+): void {
+  for (const operation of operations) {
+    const { id: operation_id, launch, launch_group } = operation;
+    if (!operation_id || launch || launch_group) continue;
+    const message = wrong(operation);
+    const tried = { operation_id, agent_id: { value: agent } };
+    if (message !== undefined)
+      context.operations.add(id, { operation_id, state: 'OPERATION_ERROR', message });
+    else if (failure !== undefined)
+      context.operations.add(id, { ...tried, state: 'OPERATION_FAILED', message: failure });
+    else
+      context.operations.add(id, {
+        ...tried,
+        state: 'OPERATION_FINISHED',
+        converted_resources: convertedBy(operation),
+      });
+  }
 }
 
 /** Gives why it could not be done. */

@@ -26,6 +26,7 @@ import { Frameworks } from './frameworks.ts';
 import { InverseOffers } from './inverse-offers.ts';
 import { OfferObjects } from './offer-objects.ts';
 import { Offers } from './offers.ts';
+import { OperationUpdates } from './operation-updates.ts';
 import { type EventStream, Session } from './session.ts';
 import { Updates } from './updates.ts';
 
@@ -87,6 +88,7 @@ export class Master {
       offers,
       inverseOffers: new InverseOffers({ ...shared, masterId: this.id }),
       updates: new Updates(shared),
+      operations: new OperationUpdates(shared),
       frameworks: new Frameworks({ ...options, isListening }),
       reservations: new Reservations(options),
       logger,
@@ -121,6 +123,7 @@ export class Master {
         clock,
         info,
         offers: this.#context.offers,
+        inverseOffers: this.#context.inverseOffers,
         reservations: this.#context.reservations,
         startedMs: this.#startedMs,
       },
@@ -155,8 +158,8 @@ export class Master {
         if (failure) this.#sessions.get(originOf(change.object)?.framework ?? '')?.send(failure);
         this.#stir();
       }),
-      cell.nodes.onChange(({ object }) => {
-        offers.nodeChanged(object);
+      cell.nodes.onChange((change) => {
+        offers.nodeChanged(change);
         this.#stir();
       }),
       cell.reservations.onChange(({ object }) => {
@@ -248,6 +251,7 @@ export class Master {
     offers.leave(session.id);
     offers.join(session, suppressed_roles ?? []);
     updates.join(session);
+    this.#context.operations.join(session.id);
     stream.onClose(() => this.#left(session));
     this.#upkeep.wake();
     this.#stir();
@@ -266,6 +270,7 @@ export class Master {
     session?.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
     session?.stream.end();
     this.#context.updates.forget(uid);
+    this.#context.operations.forget(uid);
   }
 
   #stir(): void {
@@ -281,6 +286,7 @@ export class Master {
     this.#context.offers.makeOffers();
     this.#context.inverseOffers.makeOffers();
     this.#context.updates.repeat();
+    this.#context.operations.repeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#roundMs = nowMs - beganMs;
     const silentSinceMs = nowMs - longestSilenceMs;

@@ -5,6 +5,7 @@ import type { Framework, Node } from '../../api/kinds/resources.ts';
 import { resourcesOf } from '../../client/mesos/amounts.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
 import type { OfferedRoom } from '../allocator/offered-room.ts';
+import { maintenanceOf } from '../maintenance.ts';
 import { addressOf, attributesOf } from '../node-message.ts';
 import { reservedResources } from '../reservations/reserved-room.ts';
 
@@ -23,6 +24,7 @@ export function offerMessage({ id, room, node, framework, executors }: Offered):
   const allocation = isMultiRole(framework) ? { allocation_info: { role: room.role } } : {};
   const region = metadata.labels?.[regionLabel];
   const zone = metadata.labels?.[zoneLabel];
+  const unavailability = maintenanceOf(node)?.unavailability;
   return {
     id: { value: id },
     framework_id: { value: room.framework },
@@ -36,6 +38,7 @@ export function offerMessage({ id, room, node, framework, executors }: Offered):
     attributes: attributesOf(node),
     executor_ids: executors.map((value) => ({ value })),
     ...allocation,
+    ...(unavailability ? { unavailability } : {}),
     ...(region !== undefined && zone !== undefined
       ? { domain: { fault_domain: { region: { name: region }, zone: { name: zone } } } }
       : {}),

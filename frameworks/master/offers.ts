@@ -12,6 +12,7 @@ import type { Change } from '../../client/informer.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
 import { Allocator } from '../allocator/allocator.ts';
 import type { OfferedNode, OfferedRoom } from '../allocator/offered-room.ts';
+import { maintenanceAnnotation } from '../maintenance.ts';
 import { isOffered, roomOf } from '../node-room.ts';
 import { keptIn } from '../reservations/kept-room.ts';
 import { originOf } from '../tasks/origin.ts';
@@ -54,8 +55,13 @@ export class Offers {
     for (const { metadata } of options.cell.nodes.cache.list()) this.#changedNodes.add(metadata.name);
   }
 
-  nodeChanged({ metadata }: Node): void {
-    this.#changedNodes.add(metadata.name);
+  nodeChanged(change: Change<Node>): void {
+    const { name } = change.object.metadata;
+    this.#changedNodes.add(name);
+    const planned = ({ metadata }: Node): string | undefined => metadata.annotations?.[maintenanceAnnotation];
+    // What was offered, or refused, was so with another unavailability.
+    if (change.type === 'updated' && planned(change.old) !== planned(change.object))
+      this.#allocator.removeNode(name);
   }
 
   taskChanged(change: Change<Task>): void {

@@ -23,7 +23,7 @@ export interface UpdatesOptions {
 }
 
 /** Pause before an update is sent again: doubles up to ten minutes, as with Mesos. */
-const retry = { baseMs: 10_000, maxMs: 600_000 };
+export const retry = { baseMs: 10_000, maxMs: 600_000 };
 
 /** What one task has to tell. */
 interface Story {

@@ -1,10 +1,19 @@
 /** The calls of Mesos' v1 API for operators that are answered at once. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { Refusal } from '../http/answer.ts';
+import type { MachineId } from '../maintenance.ts';
 import type { Master } from '../master/master.ts';
 import { stateOf } from './cell-state.ts';
 import { cordon, drain, teardown } from './changes.ts';
 import { listFiles, readFile } from './files.ts';
+import {
+  maintenanceStatus,
+  type Schedule,
+  scheduleOf,
+  startMaintenance,
+  stopMaintenance,
+  updateSchedule,
+} from './maintenance-calls.ts';
 import { flagsOf, masterInfo, versionInfo } from './master-facts.ts';
 import { metricsOf } from './metrics.ts';
 import { changeResources, type ResourcesCall } from './resources.ts';
@@ -29,6 +38,9 @@ export interface OperatorCall {
   unreserve_resources?: ResourcesCall;
   create_volumes?: ResourcesCall;
   destroy_volumes?: ResourcesCall;
+  update_maintenance_schedule?: { schedule: Schedule };
+  start_maintenance?: { machines?: MachineId[] };
+  stop_maintenance?: { machines?: MachineId[] };
   read_file?: { path?: string; offset?: number; length?: number };
 }
 
@@ -63,6 +75,12 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
   UNRESERVE_RESOURCES: (master, { unreserve_resources: call }) => changeResources(master, 'UNRESERVE', call),
   CREATE_VOLUMES: (master, { create_volumes: call }) => changeResources(master, 'CREATE', call),
   DESTROY_VOLUMES: (master, { destroy_volumes: call }) => changeResources(master, 'DESTROY', call),
+  GET_MAINTENANCE_SCHEDULE: scheduleOf,
+  GET_MAINTENANCE_STATUS: maintenanceStatus,
+  UPDATE_MAINTENANCE_SCHEDULE: (master, { update_maintenance_schedule: call }) =>
+    updateSchedule(master, call?.schedule),
+  START_MAINTENANCE: (master, { start_maintenance: call }) => startMaintenance(master, call?.machines),
+  STOP_MAINTENANCE: (master, { stop_maintenance: call }) => stopMaintenance(master, call?.machines),
   TEARDOWN: (master, { teardown: call }) => teardown(master, call?.framework_id?.value ?? ''),
   DRAIN_AGENT: (master, { drain_agent: call }) => drain(master, call?.agent_id?.value ?? ''),
   DEACTIVATE_AGENT: (master, { deactivate_agent: call }) => cordon(master, call?.agent_id?.value ?? '', true),

@@ -12,6 +12,7 @@ import type { Range, TaskStatus } from '../../client/mesos/messages.ts';
 import type { OfferedRoom } from '../allocator/offered-room.ts';
 import type { Master } from '../master/master.ts';
 import { reportsOf } from '../master/task-reports.ts';
+import { addressOf } from '../node-message.ts';
 import { isOffered, type NodeRoom, roomOf } from '../node-room.ts';
 import { type Member, originOf } from '../tasks/origin.ts';
 
@@ -45,7 +46,7 @@ export interface FrameworkState {
   framework: Framework;
   isConnected: boolean;
   tasks: TaskState[];
-  offers: { id: string; room: OfferedRoom }[];
+  offers: { id: string; room: OfferedRoom; hostname: string }[];
   used: ResourceAmounts;
   offered: ResourceAmounts;
 }
@@ -68,7 +69,10 @@ export interface CellState {
 
 export function stateOf(master: Master): CellState {
   const { cell, offers } = master.facts;
-  const open = [...offers.open.values()];
+  const open = [...offers.open.values()].map((offer) => {
+    const node = cell.nodes.cache.get(offer.room.node);
+    return { ...offer, hostname: node ? addressOf(node).hostname : offer.room.node };
+  });
   const frameworks = cell.frameworks.cache.list().map((framework): FrameworkState => {
     const { uid = '' } = framework.metadata;
     const tasks = cell.tasksOf(framework).flatMap(tasksOf);

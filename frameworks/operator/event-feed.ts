@@ -1,8 +1,9 @@
 /** The answer to an operator's SUBSCRIBE: the state of the cell, then what changes in it, as records. */
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { Clock, Timer } from '../../api/meta/clock.ts';
-import { mesosJson } from '../../client/mesos/json.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
+import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
+import { frameworkInfo } from '../framework-message.ts';
 import type { AnswerStream, Connection } from '../http/answer.ts';
 import type { Master } from '../master/master.ts';
 import { stateOf, type TaskState, tasksOf } from './cell-state.ts';
@@ -13,6 +14,7 @@ const heartbeatSeconds = 15;
 export class EventFeed implements AnswerStream {
   readonly #master: Master;
   readonly #clock: Clock;
+  readonly #coding: Coding;
   #heartbeat: Timer | undefined;
   /** By framework and task: the last state that was told. */
   readonly #told = new Map<string, string>();
@@ -20,13 +22,15 @@ export class EventFeed implements AnswerStream {
   /** By id: what was told of it last. */
   readonly #frameworks = new Map<string, string>();
 
-  constructor(master: Master) {
+  constructor(master: Master, coding: Coding) {
+    this.#coding = coding;
     this.#master = master;
     this.#clock = master.facts.clock;
   }
 
   connect(connection: Connection): void {
-    const send = (event: object): void => connection.write(encodeRecord(mesosJson(event)));
+    const send = (event: object): void =>
+      connection.write(encodeRecord(encodeMessage('master.Event', this.#coding, event)));
     const { cell, onStop } = this.#master.facts;
     const state = stateOf(this.#master);
     for (const task of state.tasks) this.#told.set(keyOf(task), task.status.state);
@@ -84,7 +88,7 @@ export class EventFeed implements AnswerStream {
     const { uid = '' } = object.metadata;
     const before = this.#frameworks.get(uid);
     if (isGone && this.#frameworks.delete(uid))
-      send({ type: 'FRAMEWORK_REMOVED', framework_removed: { framework_info: { id: { value: uid } } } });
+      send({ type: 'FRAMEWORK_REMOVED', framework_removed: { framework_info: frameworkInfo(object) } });
     if (isGone || before === wordsOf(object)) return;
     const state = stateOf(this.#master).frameworks.find(({ framework }) => framework.metadata.uid === uid);
     if (!state) return;

@@ -1,29 +1,39 @@
-/** `POST /api/v1`: what operators and their tools ask, in JSON. */
+/** `POST /api/v1`: what operators and their tools ask, in JSON or protobuf. */
 import { messageOf } from '../../api/meta/api-error.ts';
-import { mesosJson, parseMesosJson } from '../../client/mesos/json.ts';
+import { parseMesosJson } from '../../client/mesos/json.ts';
+import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
 import { acceptedCoding, codingOf } from '../http/media-type.ts';
 import type { Master } from '../master/master.ts';
 import { answerCall, type OperatorCall } from './calls.ts';
 import { EventFeed } from './event-feed.ts';
 
-const json = 'application/json';
-
 export async function answerOperator(request: MesosRequest, master: Master): Promise<MesosAnswer> {
   if (request.method !== 'POST')
     throw new Refusal(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
       allow: 'POST',
     });
-  if (codingOf(request) !== json) throw new Refusal(415, `Expecting 'Content-Type' of ${json}`);
-  if (acceptedCoding(request) !== json) throw new Refusal(406, `Expecting 'Accept' to allow '${json}'`);
-  const call = readCall(request.body);
-  const headers = { 'content-type': json };
-  if (call.type === 'SUBSCRIBE') return { status: 200, headers, body: new EventFeed(master) };
+  const call = readCall(request.body, codingOf(request));
+  const coding = acceptedCoding(request);
+  const headers = { 'content-type': coding };
+  if (call.type === 'SUBSCRIBE') return { status: 200, headers, body: new EventFeed(master, coding) };
   const response = await answerCall(master, call);
-  return response ? { status: 200, headers, body: mesosJson(response) } : { status: 202 };
+  if (!response) return { status: 202 };
+  return { status: 200, headers, body: encodeMessage('master.Response', coding, response) };
 }
 
-function readCall(body: Buffer): OperatorCall {
+function readCall(body: Buffer, coding: Coding): OperatorCall {
+  const said = coding === 'application/json' ? readJson(body) : undefined;
+  // Others may leave out what Mesos asks for; of these, parts are stored as they come.
+  if (said && !String(said.type).endsWith('_MAINTENANCE') && !said.update_maintenance_schedule) return said;
+  try {
+    return decodeMessage('master.Call', coding, body) as OperatorCall;
+  } catch (error) {
+    throw new Refusal(400, `Failed to parse body into Call protobuf: ${messageOf(error)}`);
+  }
+}
+
+function readJson(body: Buffer): OperatorCall {
   try {
     const call = parseMesosJson(body.toString());
     if (typeof call === 'object' && call !== null) return call as OperatorCall;

@@ -69,10 +69,11 @@ export function frameworkMessage(state: FrameworkState): Message {
     ...timeMessage('registered_time', status.registeredTime),
     ...timeMessage('reregistered_time', status.reregisteredTime),
     ...(state.isConnected ? {} : timeMessage('unregistered_time', status.disconnectedTime)),
-    offers: state.offers.map(({ id, room }) => ({
+    offers: state.offers.map(({ id, room, hostname }) => ({
       id: { value: id },
       framework_id: { value: room.framework },
       agent_id: { value: room.node },
+      hostname,
       resources: resourcesMessage(room.amounts, room.ports, room.role),
     })),
     inverse_offers: [],

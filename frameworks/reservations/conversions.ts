@@ -53,6 +53,11 @@ export function convert(operation: Operation, asking: Asking, room: RemainingRoo
   return change;
 }
 
+/** What an operation that could be done has made of its resources. */
+export function convertedBy(operation: Operation): Resource[] {
+  return conversionOf(operation, { principal: undefined }).given;
+}
+
 function conversionOf(operation: Operation, asking: Asking): Conversion {
   const reading = Object.hasOwn(readings, operation.type) ? readings[operation.type] : undefined;
   if (!reading) throw new OperationError(`${operation.type} operations are not done here`);

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Framework, Node, Queue, Task } from '../../../api/kinds/resources.ts';
 import { RecordReader } from '../../../client/mesos/record-io.ts';
+import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import type { AnswerStream, MesosAnswer } from '../../../frameworks/http/answer.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
@@ -42,6 +43,7 @@ beforeEach(async () => {
 });
 afterEach(() => mesos.stop());
 
+const protobuf = 'application/x-protobuf';
 const json = { 'content-type': 'application/json' };
 
 async function ask(method: string, path: string, body: object = {}, headers = json): Promise<MesosAnswer> {
@@ -226,7 +228,8 @@ describe('a tool that makes calls', () => {
   it.each([
     ['no call', 'POST', {}, json, 501],
     ['an unknown call', 'POST', { type: 'GROW_VOLUME' }, json, 501],
-    ['protobuf', 'POST', { type: 'GET_STATE' }, { 'content-type': 'application/x-protobuf' }, 415],
+    ['bytes that are no protobuf', 'POST', { type: 'GET_STATE' }, { 'content-type': protobuf }, 400],
+    ['another coding', 'POST', { type: 'GET_STATE' }, { 'content-type': 'text/plain' }, 415],
     ['a read', 'GET', {}, json, 405],
   ])('is refused with %s', async (_, method, body, headers, status) => {
     expect((await ask(method, '/api/v1', body, headers)).status).toBe(status);
@@ -263,4 +266,63 @@ it('who subscribes hears the state of the cell, and what changes', async () => {
   await mesos.kill(mesos.master);
   expect(isOver).toBe(true);
   for (const closed of closers) closed();
+});
+
+describe('a tool that speaks protobuf', () => {
+  const post = (body: Buffer): Promise<MesosAnswer> =>
+    mesos.master.answer({
+      method: 'POST',
+      path: '/api/v1',
+      headers: { 'content-type': protobuf, accept: protobuf },
+      body,
+    });
+  const send = (message: object) => post(encodeMessage('master.Call', protobuf, message));
+  /** On the wire, a list without items is none. */
+  const withoutEmpty = (message: object): unknown =>
+    JSON.parse(JSON.stringify(message), (_key, value) =>
+      Array.isArray(value) && value.length === 0 ? undefined : value,
+    );
+
+  it("is answered with Mesos' numbers", async () => {
+    const { headers, body } = await post(Buffer.from('0801', 'hex'));
+    expect([headers?.['content-type'], (body as Buffer).toString('hex')]).toEqual([protobuf, '080112020801']);
+  });
+
+  it('is told all that JSON tells', async () => {
+    await scheduler.offer();
+    const subjects =
+      'STATE ROLES WEIGHTS QUOTA MASTER VERSION FLAGS METRICS LOGGING_LEVEL MAINTENANCE_STATUS';
+    const calls = subjects.split(' ').map((subject): [string, object] => [`GET_${subject}`, {}]);
+    for (const [type, part] of [...calls, ['LIST_FILES', { path: '/' }] as const]) {
+      const name = type.toLowerCase();
+      const { body } = await send({ type, [name]: part });
+      const expected = withoutEmpty({ type, [name]: await call(type, part) });
+      expect(decodeMessage('master.Response', protobuf, body as Buffer)).toEqual(expected);
+    }
+  });
+
+  it('changes the cell, and hears of it', async () => {
+    const events: unknown[] = [];
+    const reader = new RecordReader();
+    const closers: (() => void)[] = [];
+    ((await send({ type: 'SUBSCRIBE' })).body as AnswerStream).connect({
+      write: (record) =>
+        void events.push(...reader.read(record).map((one) => decodeMessage('master.Event', protobuf, one))),
+      end: () => {},
+      onClose: (closed) => void closers.push(closed),
+    });
+    const id = { value: scheduler.id };
+    expect((await send({ type: 'TEARDOWN', teardown: { framework_id: id } })).status).toBe(202);
+    await mesos.cluster.until(() =>
+      events.find((event) => JSON.stringify(event).includes('FRAMEWORK_REMOVED')),
+    );
+    expect(events[0]).toMatchObject({
+      subscribed: { get_state: { get_tasks: { tasks: [{ name: 'shop.web' }] } } },
+    });
+    expect(events).toContainEqual({
+      type: 'FRAMEWORK_REMOVED',
+      framework_removed: { framework_info: expect.objectContaining({ id, name: 'fw' }) },
+    });
+    for (const closed of closers) closed();
+  });
 });

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node, PersistentVolumeClaim, Reservation, Task } from '../../../api/kinds/resources.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
 import type { Offer, Operation, Resource } from '../../../client/mesos/messages.ts';
+import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
@@ -210,5 +211,54 @@ describe('an operator', () => {
       409,
       expect.stringMatching(/^Invalid RESERVE operation: uses more resources cpus:5 than available cpus:4/),
     ]);
+  });
+});
+
+describe('an operation with an id', () => {
+  const named = (value: string, one: Operation): Operation => ({ ...one, id: { value } });
+  const told = ({ events }: TestScheduler) =>
+    events.flatMap((event) =>
+      event.type === 'UPDATE_OPERATION_STATUS' ? [event.update_operation_status.status] : [],
+    );
+  const next = async (scheduler: TestScheduler) => {
+    const status = await mesos.cluster.until(() => told(scheduler)[0]);
+    scheduler.events.length = 0;
+    const event = { type: 'UPDATE_OPERATION_STATUS', update_operation_status: { status } };
+    const bytes = encodeMessage('scheduler.Event', 'application/x-protobuf', event);
+    expect(decodeMessage('scheduler.Event', 'application/x-protobuf', bytes)).toEqual(event);
+    return status;
+  };
+
+  it('is told to be done until that is acknowledged, also to the next scheduler', async () => {
+    await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
+    const status = await next(web);
+    const { uuid, ...rest } = status;
+    const operation_id = { value: 'keep' };
+    const agent_id = { value: 'n1' };
+    expect(rest).toEqual({ operation_id, agent_id, state: 'OPERATION_FINISHED', converted_resources: kept });
+    await web.call('ACKNOWLEDGE_OPERATION_STATUS', { agent_id, operation_id, uuid: 'AAAA' });
+    expect(await next(web)).toEqual(status);
+    const second = await mesos.scheduler({ role: 'web', id: { value: web.id } });
+    expect(await next(second)).toEqual(status);
+    await second.call('RECONCILE_OPERATIONS');
+    expect(await next(second)).toEqual(rest);
+    await second.call('ACKNOWLEDGE_OPERATION_STATUS', { agent_id, operation_id, uuid: uuid?.value });
+    await second.call('RECONCILE_OPERATIONS', { operations: [{ operation_id }] });
+    expect(await next(second)).toEqual({ operation_id, state: 'OPERATION_UNKNOWN' });
+  });
+
+  it('is told to be wrong, with nothing to acknowledge', async () => {
+    const offer = await web.offer();
+    await accept(web, offer, named('much', operation.reserve([scalar('cpus', 100, forWeb)])));
+    const wrong = { operation_id: { value: 'much' }, state: 'OPERATION_ERROR' };
+    expect(await next(web)).toEqual({ ...wrong, message: expect.stringMatching(/^Invalid RESERVE/) });
+    await accept(web, offer, named('much', operation.reserve(kept)));
+    expect(await next(web)).toEqual({ ...wrong, message: expect.stringMatching(/invalid offers/) });
+  });
+
+  it('is told to have failed when its room is not kept', async () => {
+    await runtime.stop({ graceMs: 0 });
+    await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
+    expect(await next(web)).toMatchObject({ state: 'OPERATION_FAILED', uuid: {} });
   });
 });

@@ -1,0 +1,95 @@
+/**
+ * Tells schedulers what became of operations on resources that have an id: what was done or has failed, again and again until
+ * it is acknowledged; what was wrong, once. The next master knows none of them: what they did stands in its offers.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Clock } from '../../api/meta/clock.ts';
+import type { OperationStatus, Value } from '../../client/mesos/messages.ts';
+import type { Session } from './session.ts';
+import { retry } from './updates.ts';
+
+export interface OperationUpdatesOptions {
+  clock: Clock;
+  sessionOf: (framework: string) => Session | undefined;
+}
+
+interface Waiting {
+  status: OperationStatus;
+  /** When it is sent again (monotonic), and the pause after that. */
+  dueMs: number;
+  pauseMs: number;
+}
+
+/** Of one framework: who never acknowledges any loses the oldest. */
+const mostWaiting = 10_000;
+
+export class OperationUpdates {
+  readonly #options: OperationUpdatesOptions;
+  /** By framework, then by the id that it gave the operation. */
+  readonly #waiting = new Map<string, Map<string, Waiting>>();
+
+  constructor(options: OperationUpdatesOptions) {
+    this.#options = options;
+  }
+
+  add(framework: string, told: OperationStatus): void {
+    if (told.state === 'OPERATION_ERROR') {
+      this.#send(framework, told);
+      return;
+    }
+    const uuid = { value: Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64') };
+    const waiting = { status: { ...told, uuid }, dueMs: 0, pauseMs: retry.baseMs };
+    const own = this.#waiting.get(framework) ?? new Map<string, Waiting>();
+    this.#waiting.set(framework, own.set(told.operation_id.value, waiting));
+    const [oldest = ''] = own.keys();
+    if (own.size > mostWaiting) own.delete(oldest);
+    this.#tell(framework, waiting);
+  }
+
+  acknowledge(framework: string, operation: string, uuid: string): void {
+    const own = this.#waiting.get(framework);
+    if (own?.get(operation)?.status.uuid?.value === uuid) own.delete(operation);
+  }
+
+  /** Of those that are named, or of all that are not acknowledged. What it tells need not be acknowledged. */
+  reconcile(framework: string, named: readonly { operation_id: Value }[]): void {
+    const own = this.#waiting.get(framework);
+    const ids = named.length > 0 ? named.map(({ operation_id }) => operation_id.value) : (own?.keys() ?? []);
+    for (const value of ids) {
+      const unknown: OperationStatus = { operation_id: { value }, state: 'OPERATION_UNKNOWN' };
+      const { uuid: _uuid, ...status } = own?.get(value)?.status ?? unknown;
+      this.#send(framework, status);
+    }
+  }
+
+  /** A scheduler that listens hears at once what it has not acknowledged. */
+  join(framework: string): void {
+    for (const waiting of this.#waiting.get(framework)?.values() ?? []) {
+      waiting.pauseMs = retry.baseMs;
+      this.#tell(framework, waiting);
+    }
+  }
+
+  /** Sends again what is due. */
+  repeat(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [framework, own] of this.#waiting)
+      for (const waiting of own.values()) if (waiting.dueMs <= nowMs) this.#tell(framework, waiting);
+  }
+
+  /** The framework is gone for good. */
+  forget(framework: string): void {
+    this.#waiting.delete(framework);
+  }
+
+  #tell(framework: string, waiting: Waiting): void {
+    this.#send(framework, waiting.status);
+    waiting.dueMs = this.#options.clock.monotonicMs() + waiting.pauseMs;
+    waiting.pauseMs = Math.min(retry.maxMs, waiting.pauseMs * 2);
+  }
+
+  #send(framework: string, status: OperationStatus): void {
+    const session = this.#options.sessionOf(framework);
+    session?.send({ type: 'UPDATE_OPERATION_STATUS', update_operation_status: { status } });
+  }
+}

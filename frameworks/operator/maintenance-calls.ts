@@ -1,0 +1,134 @@
+/**
+ * Mesos' maintenance: a schedule says when machines will be away, frameworks hear it in offers and inverse offers, and the
+ * operator takes them down and brings them up. A call that was cut off is brought to its end by the same call.
+ *
+ *   up ──schedule──▶ draining ──start──▶ down ──stop──▶ up
+ */
+import { Node } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Unavailability } from '../../client/mesos/messages.ts';
+import { type MachineId, type Maintenance, maintenanceAnnotation, maintenanceOf } from '../maintenance.ts';
+import type { Master } from '../master/master.ts';
+import { addressOf } from '../node-message.ts';
+import { cordon, drain } from './changes.ts';
+
+export interface Schedule {
+  windows?: { machine_ids?: MachineId[]; unavailability: Unavailability }[];
+}
+
+export async function scheduleOf(master: Master): Promise<{ schedule: Schedule }> {
+  const windows = new Map<string, { machine_ids: MachineId[]; unavailability: Unavailability }>();
+  for (const { id, unavailability } of plannedOn(await nodesOf(master)).values()) {
+    const key = JSON.stringify(unavailability);
+    windows.set(key, { machine_ids: [...(windows.get(key)?.machine_ids ?? []), id], unavailability });
+  }
+  return { schedule: { windows: [...windows.values()] } };
+}
+
+export async function maintenanceStatus(master: Master): Promise<object> {
+  const all = [...plannedOn(await nodesOf(master))];
+  const draining_machines = all
+    .filter(([, { isDown }]) => !isDown)
+    .map(([node, { id }]) => ({ id, statuses: master.facts.inverseOffers.answersOn(node) }));
+  const down_machines = all.flatMap(([, { id, isDown }]) => (isDown ? [id] : []));
+  return { status: { draining_machines, down_machines } };
+}
+
+/** It takes the place of the one before. Nothing is written unless all of it is right. */
+export async function updateSchedule(master: Master, schedule: Schedule | undefined): Promise<undefined> {
+  if (!schedule) throw new ApiError('BadRequest', "Expecting 'update_maintenance_schedule' to be present");
+  const nodes = await nodesOf(master);
+  const [before, wanted] = [plannedOn(nodes), wantedBy(schedule, nodes)];
+  for (const [node, { isDown }] of before)
+    if (isDown && !wanted.has(node))
+      throw new ApiError('BadRequest', `Machine ${node} is down and cannot be removed from the schedule`);
+  for (const node of before.keys()) if (!wanted.has(node)) await note(master, node, undefined);
+  for (const [node, planned] of wanted) await note(master, node, { ...before.get(node), ...planned });
+}
+
+/** Nothing is offered of the machines any more, and the tasks of frameworks there end. */
+export async function startMaintenance(
+  master: Master,
+  machines: readonly MachineId[] = [],
+): Promise<undefined> {
+  const named = await scheduled(master, machines);
+  for (const [node, planned] of named) {
+    await note(master, node, { ...planned, isDown: true });
+    await cordon(master, node, true);
+  }
+  for (const node of named.keys()) await drain(master, node);
+}
+
+/** The machines are open again, and out of the schedule. */
+export async function stopMaintenance(
+  master: Master,
+  machines: readonly MachineId[] = [],
+): Promise<undefined> {
+  const named = await scheduled(master, machines);
+  for (const [node, { isDown }] of named)
+    if (!isDown) throw new ApiError('BadRequest', `Machine ${node} is not in DOWN mode`);
+  for (const node of named.keys()) {
+    await cordon(master, node, false);
+    await note(master, node, undefined);
+  }
+}
+
+function wantedBy({ windows = [] }: Schedule, nodes: readonly Node[]): Map<string, Maintenance> {
+  const wanted = new Map<string, Maintenance>();
+  for (const { machine_ids = [], unavailability } of windows) {
+    if (machine_ids.length === 0) throw new ApiError('BadRequest', 'List of machines in the window is empty');
+    if ((unavailability.duration?.nanoseconds ?? 0) < 0)
+      throw new ApiError('BadRequest', "Unavailability 'duration' is negative");
+    for (const id of machine_ids)
+      for (const node of namesOf(id, nodes)) {
+        if (wanted.has(node))
+          throw new ApiError('BadRequest', `Machine ${node} appears more than once in the schedule`);
+        wanted.set(node, { id, unavailability });
+      }
+  }
+  return wanted;
+}
+
+async function scheduled(master: Master, machines: readonly MachineId[]): Promise<Map<string, Maintenance>> {
+  if (machines.length === 0) throw new ApiError('BadRequest', 'List of machines is empty');
+  const nodes = await nodesOf(master);
+  const planned = plannedOn(nodes);
+  const named = machines.flatMap((id) => namesOf(id, nodes));
+  const other = named.find((node) => !planned.has(node));
+  if (other !== undefined)
+    throw new ApiError('BadRequest', `Machine ${other} is not part of a maintenance schedule`);
+  return new Map(named.map((node) => [node, planned.get(node)!]));
+}
+
+/** Of the nodes that are this machine. Throws ApiError BadRequest when there is none. */
+function namesOf({ hostname, ip }: MachineId, nodes: readonly Node[]): string[] {
+  if (!hostname && !ip) throw new ApiError('BadRequest', "Both 'hostname' and 'ip' for a machine are empty");
+  const names = nodes.flatMap((node) => {
+    const address = addressOf(node);
+    const isCalled = [address.hostname.toLowerCase(), node.metadata.name].includes(
+      hostname?.toLowerCase() ?? '',
+    );
+    return (!hostname || isCalled) && (!ip || ip === address.ip) ? [node.metadata.name] : [];
+  });
+  if (names.length > 0) return names;
+  throw new ApiError('BadRequest', `No agent is the machine ${JSON.stringify({ hostname, ip })}`);
+}
+
+/** From the store: a call sees what the one before it has written. */
+async function nodesOf({ facts }: Master): Promise<Node[]> {
+  return (await facts.client.list(Node)).items;
+}
+
+function plannedOn(nodes: readonly Node[]): Map<string, Maintenance> {
+  return new Map(
+    nodes.flatMap((node) => {
+      const planned = maintenanceOf(node);
+      return planned ? [[node.metadata.name, planned]] : [];
+    }),
+  );
+}
+
+async function note({ facts }: Master, name: string, planned: Maintenance | undefined): Promise<void> {
+  const annotations = { [maintenanceAnnotation]: planned ? JSON.stringify(planned) : null };
+  await facts.client.patch(Node, { name }, { type: 'merge', body: { metadata: { annotations } } });
+}

@@ -1,0 +1,92 @@
+/** Maintenance as Mesos documents it: what the operator plans, what frameworks hear, and what comes of it. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Node, Task } from '../../../api/kinds/resources.ts';
+import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
+
+let mesos: MesosCluster;
+let scheduler: TestScheduler;
+
+beforeEach(async () => {
+  mesos = await MesosCluster.start();
+  scheduler = await mesos.scheduler();
+});
+afterEach(() => mesos.stop());
+
+const machines = [{ hostname: 'N1', ip: '10.0.0.1' }];
+const unavailability = { start: { nanoseconds: 1.9e18 }, duration: { nanoseconds: 3.6e12 } };
+const windows = [{ machine_ids: machines, unavailability }];
+
+/** The part of the answer, or of one without any its status and text. */
+async function call(type: string, part: object = {}): Promise<unknown> {
+  const name = type.toLowerCase();
+  const { status, body = '' } = await mesos.master.answer({
+    ...{ method: 'POST', path: '/api/v1', headers: { 'content-type': 'application/json' } },
+    body: Buffer.from(JSON.stringify({ type, [name]: part })),
+  });
+  return status === 200 ? JSON.parse(String(body))[name] : `${status} ${body}`.trim();
+}
+
+const plan = (given: object[]) => call('UPDATE_MAINTENANCE_SCHEDULE', { schedule: { windows: given } });
+const heard = (type: string) =>
+  mesos.cluster.until(() => scheduler.events.find((event) => event.type === type));
+
+it('offers of a machine say when it will be away, also those of the next master', async () => {
+  const before = await scheduler.offer();
+  expect(await plan(windows)).toBe('202');
+  expect(await heard('RESCIND')).toMatchObject({ rescind: { offer_id: before.id } });
+  expect(await scheduler.offer()).toMatchObject({ unavailability });
+  await mesos.kill(mesos.master);
+  await mesos.addMaster();
+  expect(await (await mesos.scheduler()).offer()).toMatchObject({ unavailability });
+  expect(await call('GET_MAINTENANCE_SCHEDULE')).toEqual({ schedule: { windows } });
+});
+
+it('who has tasks there is asked to leave, the operator reads its answer, and a change of plan takes the question back', async () => {
+  await scheduler.launch(await scheduler.offer());
+  await plan(windows);
+  const event = await heard('INVERSE_OFFERS');
+  const [asked] = event.type === 'INVERSE_OFFERS' ? event.inverse_offers.inverse_offers : [];
+  expect(asked).toMatchObject({ agent_id: { value: 'n1' }, unavailability });
+  scheduler.events.length = 0;
+  await scheduler.call('DECLINE_INVERSE_OFFERS', { inverse_offer_ids: [asked?.id] });
+  await heard('INVERSE_OFFERS');
+  const statuses = [{ status: 'DECLINE', framework_id: { value: scheduler.id } }];
+  expect(await call('GET_MAINTENANCE_STATUS')).toMatchObject({
+    status: { draining_machines: [{ id: machines[0], statuses }] },
+  });
+  await plan([]);
+  await heard('RESCIND_INVERSE_OFFER');
+});
+
+it('a machine that is down has no tasks of frameworks, and is offered again when it is up', async () => {
+  const { client } = mesos.cluster;
+  await scheduler.launch(await scheduler.offer());
+  await mesos.cluster.until(async () => (await client.list(Task)).items[0]?.spec.nodeName);
+  expect(await call('START_MAINTENANCE', { machines })).toMatch(/^400 .*not part of a maintenance schedule/);
+  await plan(windows);
+  expect(await call('STOP_MAINTENANCE', { machines })).toMatch(/^400 .*not in DOWN mode/);
+  expect(await call('START_MAINTENANCE', { machines })).toBe('202');
+  expect((await client.list(Task)).items[0]?.metadata.deletionTimestamp).toBeDefined();
+  expect((await client.get(Node, { name: 'n1' })).spec.unschedulable).toBe(true);
+  expect(await plan([])).toMatch(/^400 .*cannot be removed/);
+  await plan(windows);
+  expect(await call('GET_MAINTENANCE_STATUS')).toEqual({
+    status: { draining_machines: [], down_machines: machines },
+  });
+  expect(await call('STOP_MAINTENANCE', { machines })).toBe('202');
+  expect(await call('GET_MAINTENANCE_SCHEDULE')).toEqual({ schedule: { windows: [] } });
+  scheduler.events.length = 0;
+  expect((await scheduler.offer()).unavailability).toBeUndefined();
+});
+
+it('a schedule that is wrong changes nothing', async () => {
+  const wrong: [object, RegExp][] = [
+    [{ machine_ids: machines, unavailability }, /more than once/],
+    [{ machine_ids: [{ hostname: 'n9' }], unavailability }, /No agent is the machine/],
+    [{ machine_ids: [{}], unavailability }, /are empty/],
+    [{ unavailability }, /is empty/],
+    [{ machine_ids: machines }, /unavailability/],
+  ];
+  for (const [window, words] of wrong) expect(await plan([...windows, window])).toMatch(words);
+  expect(await call('GET_MAINTENANCE_SCHEDULE')).toEqual({ schedule: { windows: [] } });
+});
