@@ -55,8 +55,14 @@ export const schedulingRows: readonly CommandRow[] = [
         description: 'compare how machines come and go by the rules of NodePools and of other autoscalers',
       },
       {
+        flags: '--failures',
+        description: 'for --policies on a trace: some machines never arrive, others die',
+      },
+      { flags: '--live', description: "hand the trace to the current cluster, one of 'gantry up --sim'" },
+      { flags: '--speed <n>', description: 'for --live: seconds of the trace that pass in one (default 1)' },
+      {
         flags: '--hours <n>',
-        description: 'for --policies: of made-up load (default 6), or the last of the trace',
+        description: 'for --policies and --live: of made-up load (default 6), or the last of the trace',
       },
       { flags: '--cores <n>', description: 'that made-up load uses in the mean (default 100)' },
       { flags: '--seed <n>', description: 'of made-up load; another one gives another load (default 1)' },
@@ -65,6 +71,7 @@ export const schedulingRows: readonly CommandRow[] = [
     ],
     examples: `  gantry sim --nodes nodes.csv --trace tasks.csv
   gantry sim --compaction --profile hybrid
+  gantry sim --live --trace tasks.csv --speed 60
 
 Columns of nodes:  name,cpu,memory, and if you like pods, label:KEY, other resources
 Columns of tasks:  arrival,cpu,memory, and if you like name, duration, count, priority, job, other resources

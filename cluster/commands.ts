@@ -28,6 +28,7 @@ import { up as upCluster } from './up.ts';
 export { objectiveNames } from '../scheduler/moves/rebalance.ts';
 export { join as joinCluster, leave as leaveCluster, server } from './machines/commands.ts';
 export { moveData } from './members/move.ts';
+export { simLive } from './questions/live-trace.ts';
 export { homeless, planLoss } from './questions/loss-plan.ts';
 export { plan } from './questions/manifest-plan.ts';
 export { simPolicies } from './questions/policies.ts';

@@ -11,6 +11,9 @@ export interface SimCommandOptions {
   ends?: boolean;
   profile?: string;
   policies?: boolean;
+  failures?: boolean;
+  live?: boolean;
+  speed?: string;
   hours?: string;
   cores?: string;
   seed?: string;
@@ -25,7 +28,13 @@ export const sim: CommandFunction<SimCommandOptions> = async (context, args, opt
   const { nodes, trace, output = 'text', profile } = options;
   const form = forms.find((known) => known === output);
   if (!form) throw new UsageError(`unknown output ${JSON.stringify(output)}: want ${forms.join(', ')}`);
-  const { sim: run, replayRecording, simPolicies } = await context.localCluster();
+  const { sim: run, replayRecording, simPolicies, simLive } = await context.localCluster();
+  refuseMisplaced(options);
+  if (options.live) {
+    const asked = liveOptions(options, form);
+    const { clock, signal, io } = context;
+    return simLive({ ...asked, client: (await context.session()).client, clock, signal }, io);
+  }
   if (options.policies) return simPolicies(policyOptions(options, form), context.io);
   if (options.recording !== undefined) {
     const asked = {
@@ -47,15 +56,55 @@ export const sim: CommandFunction<SimCommandOptions> = async (context, args, opt
   return run(request, context.io);
 };
 
-function policyOptions({ nodes, trace, profile, hours, cores, seed }: SimCommandOptions, form: string) {
+function refuseMisplaced({
+  live,
+  speed,
+  policies,
+  failures,
+  trace,
+  recording,
+  compaction,
+  profile,
+  ends,
+}: SimCommandOptions): void {
+  if (speed !== undefined && !live) throw new UsageError('--speed is for --live');
+  if (failures && !(policies && trace !== undefined))
+    throw new UsageError('--failures is for --policies with a --trace');
+  if (live && (policies || recording || compaction || profile || ends === false))
+    throw new UsageError(
+      '--live takes --trace, --nodes, --hours and --speed: the rest is for the cluster to say',
+    );
+}
+
+function liveOptions({ nodes, trace, hours, speed }: SimCommandOptions, form: string) {
+  if (trace === undefined) throw new UsageError('--live: say which --trace');
+  if (form !== 'text' && form !== 'json') throw new UsageError('--live: the output is text or json');
+  return {
+    traceFile: trace,
+    ...(nodes === undefined ? {} : { nodesFile: nodes }),
+    ...hoursOf(hours),
+    speed: wholeNumber('--speed', speed, { otherwise: 1, most: 1_000_000 }),
+    json: form === 'json',
+  };
+}
+
+function hoursOf(hours: string | undefined): { hours?: number } {
+  return hours === undefined
+    ? {}
+    : { hours: wholeNumber('--hours', hours, { otherwise: 0, most: 24 * 366 }) };
+}
+
+function policyOptions(
+  { nodes, trace, profile, hours, cores, seed, failures }: SimCommandOptions,
+  form: string,
+) {
   if (form !== 'text' && form !== 'json') throw new UsageError('--policies: the output is text or json');
   return {
     ...(nodes === undefined ? {} : { nodesFile: nodes }),
     ...(trace === undefined ? {} : { traceFile: trace }),
     ...(profile === undefined ? {} : { profile }),
-    ...(hours === undefined
-      ? {}
-      : { hours: wholeNumber('--hours', hours, { otherwise: 0, most: 24 * 366 }) }),
+    ...hoursOf(hours),
+    fails: failures === true,
     cores: wholeNumber('--cores', cores, { otherwise: 100, most: 100_000 }),
     seed: wholeNumber('--seed', seed, { otherwise: 1, most: 2 ** 32 - 1 }),
     json: form === 'json',

@@ -1,5 +1,7 @@
 /** `gantry sim --policies`: how Gantry's pools do beside other autoscalers' rules, on a trace or on made-up load. */
 import type { Node } from '../../api/kinds/resources.ts';
+import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { Output } from '../../cli/output/output.ts';
 import { formatTable } from '../../cli/output/table.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
@@ -11,7 +13,13 @@ import {
   type StudyOptions,
   studyPolicies,
 } from '../../scheduler/sim/elastic/policy-study.ts';
-import { parseNodes, parseTrace, refuseUnknownAmounts, type SimTask } from '../../scheduler/sim/trace.ts';
+import {
+  lastHours,
+  parseNodes,
+  parseTrace,
+  refuseUnknownAmounts,
+  type SimTask,
+} from '../../scheduler/sim/trace.ts';
 import { readTextFile } from './text-file.ts';
 
 export interface PolicyOptions extends ProfileFlags {
@@ -21,6 +29,8 @@ export interface PolicyOptions extends ProfileFlags {
   traceFile?: string;
   /** Of the made-up loads; of a trace its last ones, or all of it. */
   hours?: number;
+  /** With a trace: some machines never arrive, and others die. Of made-up loads, one is always so. */
+  fails?: boolean;
   cores: number;
   seed: number;
   json: boolean;
@@ -35,10 +45,10 @@ export async function simPolicies(options: PolicyOptions, output: Output): Promi
   const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
   const trace = traceFile === undefined ? undefined : parseTrace(await readTextFile(traceFile), traceFile);
   if (nodes && trace) refuseUnknownAmounts(nodes, trace);
-  const usual = [{ ...usualPool, name: 'machines', node: usualMachine, cost: 1, max: 10_000 }];
+  const usual = [{ ...usualPool, name: 'machines', node: usualMachine(trace), cost: 1, max: 10_000 }];
   const pools = nodes ? poolsOf(nodes) : usual;
   const shared = { pools, profile, arrivalSeconds, seed };
-  const all = trace ? [[traceFile!, batched(lastHours(trace, options.hours)), {}] as const] : madeUp(options);
+  const all = trace ? [traced(trace, options)] : madeUp(options);
   const studies: LoadStudy[] = [];
   for (const [load, tasks, more] of all) {
     const study = studyPolicies(tasks, { ...shared, ...more, load });
@@ -53,9 +63,12 @@ type NamedLoad = readonly [name: string, trace: SimTask[], Partial<StudyOptions>
 
 const usualHours = 6;
 
-function lastHours(trace: readonly SimTask[], hours = Number.POSITIVE_INFINITY): readonly SimTask[] {
-  const from = (trace.at(-1)?.arrival ?? 0) - hours * 3600;
-  return trace.filter(({ arrival }) => arrival >= from);
+/** One without times, whose tasks all come at once, goes on for the hours that are asked for. */
+function traced(trace: readonly SimTask[], { traceFile = '', hours, fails }: PolicyOptions): NamedLoad {
+  const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
+  const until = first === last ? { untilSeconds: last + (hours ?? usualHours) * 3600 } : {};
+  const name = fails ? `${traceFile}, and machines fail` : traceFile;
+  return [name, batched(lastHours(trace, hours)), { ...until, ...(fails ? failures : {}) }];
 }
 
 function madeUp({ hours = usualHours, cores, seed }: PolicyOptions): NamedLoad[] {
@@ -72,16 +85,24 @@ function batched(trace: readonly SimTask[]): SimTask[] {
   });
 }
 
-const usualMachine: Node = {
-  apiVersion: 'gantry.dev/v1',
-  kind: 'Node',
-  metadata: { name: 'machine' },
-  spec: {},
-  status: {
-    allocatable: { cpu: '16', memory: '64Gi', pods: '110' },
-    conditions: [{ type: 'Ready', status: 'True' }],
-  },
-};
+/** It has a disk and a link for traces that ask for them. */
+function usualMachine(trace: readonly SimTask[] = []): Node {
+  const asked = new Set(trace.flatMap(({ task }) => Object.keys(taskRequests(task.spec))));
+  const more = Object.entries({ 'ephemeral-storage': '1Ti', [networkBandwidth]: '10G' });
+  const allocatable = {
+    cpu: '16',
+    memory: '64Gi',
+    pods: '110',
+    ...Object.fromEntries(more.filter(([name]) => asked.has(name))),
+  };
+  return {
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Node',
+    metadata: { name: 'machine' },
+    spec: {},
+    status: { allocatable, conditions: [{ type: 'Ready', status: 'True' }] },
+  };
+}
 
 const heads = [
   'POLICY',
@@ -98,6 +119,7 @@ const heads = [
 function textOf({
   load,
   tasks,
+  leftOut,
   leastMachineHours: least,
   knownEndsMachineHours: known,
   rows,
@@ -108,7 +130,8 @@ function textOf({
       ? []
       : [['who knows all ends, and moves nothing', known.toFixed(1), percent(known / least - 1), ...rest]];
   const bound = ['no less is possible', least.toFixed(1), '', ...rest];
-  return `${load}: ${tasks} tasks\n${formatTable([heads, ...rows.map(cellsOf), ...foreseen, bound])}`;
+  const others = leftOut === 0 ? '' : `, without ${leftOut} that fit on none of the machines`;
+  return `${load}: ${tasks} tasks${others}\n${formatTable([heads, ...rows.map(cellsOf), ...foreseen, bound])}`;
 }
 
 const percent = (part: number): string => `${(100 * part).toFixed(1)} %`;

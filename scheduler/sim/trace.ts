@@ -4,13 +4,15 @@
  *
  *   nodes   CSV name,cpu,memory[,pods][,RESOURCE…][,label:KEY…] · openb's node list · JSON of Node objects
  *   trace   CSV arrival,cpu,memory[,name][,duration][,count][,priority][,job][,RESOURCE…] · openb's pod list ·
- *           JSON of records with the same names · JSON of Task objects (a checkpoint: bound tasks run)
+ *           JSON of records with the same names · JSON of Task objects (a checkpoint: bound tasks run) ·
+ *           Fenzo's list of tasks, which has no times: all come at once, and stay
  *
  * Times are seconds from any one moment on. A task without duration never ends. 1000 of a node's
  * gantry.dev/gpu-milli are a GPU, a device of its own; what openb calls gpu is such a one.
  */
 import { defaultScheduler, hostnameLabel } from '../../api/kinds/names.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
+import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { isQuantity } from '../../api/meta/quantity.ts';
@@ -47,6 +49,7 @@ export function parseTrace(text: string, name: string): SimTask[] {
     const place = `${name}:${index + 2}`;
     if ('kind' in item) return checkpointTask(checkedKind<Task>(item, Task.kind, name));
     const record = Object.fromEntries(Object.entries(item).map(([key, value]) => [key, String(value)]));
+    if ('networkMbps' in record) return fenzoTask(record, place);
     return 'num_gpu' in record ? openbTask(record, place) : csvTasks(record, { place, index });
   });
   refuseTwins(
@@ -178,6 +181,26 @@ function openbTask(record: CsvRecord, place: string): SimTask {
       ? { duration: Math.max(0, countOf(record, 'deletion_time', place) - arrival) }
       : {}),
   };
+}
+
+/** Memory and disk are in Mesos' megabytes. */
+function fenzoTask(record: CsvRecord, place: string): SimTask {
+  const amount = (column: string, unit: string): string =>
+    quantityOf({ [column]: `${record[column] ?? ''}${unit}` }, column, place);
+  const requests = {
+    cpu: amount('cpu', ''),
+    memory: amount('memory', 'Mi'),
+    'ephemeral-storage': amount('disk', 'Mi'),
+    [networkBandwidth]: amount('networkMbps', 'M'),
+  };
+  const containers = [{ name: 'main', resources: { requests } }];
+  return { task: taskOf(record['id'] ?? '', 0, { containers }), arrival: 0 };
+}
+
+/** Those that arrive in its last hours. */
+export function lastHours(trace: readonly SimTask[], hours = Number.POSITIVE_INFINITY): readonly SimTask[] {
+  const from = (trace.at(-1)?.arrival ?? 0) - hours * 3600;
+  return trace.filter(({ arrival }) => arrival >= from);
 }
 
 function taskOf(

@@ -83,6 +83,6 @@ class RunningCosts {
   }
 }
 
-function fits(requests: ResourceAmounts, room: ResourceAmounts): boolean {
+export function fits(requests: ResourceAmounts, room: ResourceAmounts): boolean {
   return Object.entries(requests).every(([name, amount]) => name === 'pods' || amount <= (room[name] ?? 0));
 }

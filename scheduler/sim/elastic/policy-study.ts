@@ -4,13 +4,15 @@
  */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { nodeFacts } from '../../core/cell/node-facts.ts';
 import { Profile } from '../../core/profile.ts';
 import type { CellFork } from '../../scaling/cell-fork.ts';
 import { PoolScaler } from '../../scaling/pool-scaler.ts';
 import type { SimTask } from '../trace.ts';
 import type { Fate } from '../work.ts';
 import { type ElasticOptions, type ElasticResult, simulateElastic } from './elastic-simulation.ts';
-import { leastMachineSeconds } from './foresight.ts';
+import { fits, leastMachineSeconds } from './foresight.ts';
 import { knownEndsMachineSeconds } from './known-ends.ts';
 import { ClusterAutoscalerPolicy, FenzoPolicy, KarpenterPolicy } from './peer-policies.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
@@ -31,6 +33,8 @@ export interface PolicyRow {
 export interface LoadStudy {
   load: string;
   tasks: number;
+  /** Beside these: they ask for more than any machine has, and would wait under every policy. */
+  leftOut: number;
   /** What no policy can do without. */
   leastMachineHours: number;
   /** What it takes who knows all ends and moves nothing; for one kind of machine only. */
@@ -41,6 +45,8 @@ export interface LoadStudy {
 export interface StudyOptions
   extends Pick<ElasticOptions, 'pools' | 'arrivalSeconds' | 'lostArrivals' | 'lifeSeconds' | 'seed'> {
   load: string;
+  /** Absent: until the last task has come. */
+  untilSeconds?: number;
   /** Absent: the default one. */
   profile?: Profile;
 }
@@ -71,9 +77,13 @@ const policies: Readonly<Record<string, MakePolicy>> = {
   'Karpenter, batch work marked': (fork, profile) => new KarpenterPolicy(fork, profile, isService),
 };
 
-export function studyPolicies(trace: readonly SimTask[], options: StudyOptions): LoadStudy {
-  const { load, pools, profile = new Profile(), ...rest } = options;
-  const untilSeconds = trace.at(-1)?.arrival ?? 0;
+/** Throws ApiError BadRequest when no machine would hold any of the tasks. */
+export function studyPolicies(all: readonly SimTask[], options: StudyOptions): LoadStudy {
+  const { load, pools, profile = new Profile(), untilSeconds = all.at(-1)?.arrival ?? 0, ...rest } = options;
+  const rooms = pools.map(({ node }) => nodeFacts(node).allocatable);
+  const trace = all.filter(({ task }) => rooms.some((room) => fits(taskRequests(task.spec), room)));
+  if (trace.length === 0)
+    throw new ApiError('BadRequest', `${load}: no task fits on any of the machines; --nodes names others`);
   const least = leastMachineSeconds(trace, pools, untilSeconds);
   const ofOthers = trace.map(withoutBatchJob);
   const rows = Object.entries(policies).map(([name, policy]) => {
@@ -85,7 +95,13 @@ export function studyPolicies(trace: readonly SimTask[], options: StudyOptions):
   const [only, ...others] = pools;
   const isOneKind = only !== undefined && others.length === 0;
   return {
-    ...{ load, tasks: trace.length, leastMachineHours: least / 3600, rows },
+    ...{
+      load,
+      tasks: trace.length,
+      leftOut: all.length - trace.length,
+      leastMachineHours: least / 3600,
+      rows,
+    },
     ...(isOneKind
       ? { knownEndsMachineHours: knownEndsMachineSeconds(trace, only, untilSeconds) / 3600 }
       : {}),

@@ -36,3 +36,30 @@ test('prints a table for each made-up load', async () => {
   expect(text.match(/^[a-z, ]+: \d+ tasks$/gm)).toHaveLength(5);
   expect(text).toMatch(/^Gantry, idleAfter 10m +\d+\.\d +\d+\.\d %/m);
 });
+
+function fileWith(name: string, text: string): string {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+}
+
+test('tasks that fit on no machine are left out and named, and make no policy better than is possible', async () => {
+  const head = 'arrival,cpu,memory,duration\n';
+  const text = await said({
+    traceFile: fileWith('some.csv', `${head}0,99,1Gi,9000\n0,1,1Gi,9000\n3600,1,1Gi,60\n`),
+  });
+  expect(text).toContain(': 2 tasks, without 1 that fit on none of the machines');
+  expect(text).toMatch(/^no less is possible +1\.0$/m);
+  const traceFile = fileWith('none-fits.csv', `${head}0,99,1Gi,60\n`);
+  await expect(said({ traceFile })).rejects.toThrow(/no task fits on any of the machines/);
+});
+
+test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are asked for, and on machines that fail", async () => {
+  const task = { bucket: 'a', tier: 0, cpu: 1, memory: 512.5, networkMbps: 6000, disk: 1024, host: 'h' };
+  const traceFile = fileWith('fenzo.json', JSON.stringify(['A', 'B', 'C'].map((id) => ({ id, ...task }))));
+  const study = async (fails: boolean) =>
+    JSON.parse(await said({ traceFile, hours: 48, fails, json: true }))[0];
+  const steady = await study(false);
+  expect(steady).toMatchObject({ tasks: 3, leastMachineHours: 2 * 48 });
+  expect(steady.rows[0].fetched).toBe(3);
+  expect((await study(true)).rows[0].fetched).toBeGreaterThan(3);
+});

@@ -1,0 +1,94 @@
+/** What a cluster does with the tasks of a trace, as its watches tell: how long they wait, and what the nodes come to. */
+import type { Node, Task } from '../../api/kinds/resources.ts';
+import type { Clock } from '../../api/meta/clock.ts';
+import type { Change } from '../../client/informer.ts';
+
+export interface LiveSummary {
+  tasks: number;
+  placed: number;
+  /** Ended by somebody else before their time: displaced, or with their node. */
+  endedEarly: number;
+  /** By the clock of the cluster, of those that were placed. */
+  waitingSeconds: { p50: number; p95: number; max: number };
+  nodes: { most: number; came: number; went: number };
+  /** In the time of the trace. */
+  machineHours: number;
+}
+
+export class LiveMeter {
+  readonly #clock: Clock;
+  /** By name: since when, of those that have no node yet (monotonic). */
+  readonly #waiting = new Map<string, number>();
+  readonly #waitsMs: number[] = [];
+  readonly #endedEarly = new Set<string>();
+  #tasks = 0;
+  #nodes = { now: 0, most: 0, came: 0, went: 0 };
+  #machineMs = 0;
+  #countedMs = 0;
+  /** When a task last came or got a node (monotonic). */
+  changedMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  /** What nodes did before does not count. */
+  begin(): void {
+    const { now } = this.#nodes;
+    this.#nodes = { now, most: now, came: 0, went: 0 };
+    this.#machineMs = 0;
+    this.#countedMs = this.#clock.monotonicMs();
+  }
+
+  submitted(name: string): void {
+    this.#tasks++;
+    this.changedMs = this.#clock.monotonicMs();
+    this.#waiting.set(name, this.changedMs);
+  }
+
+  taskChanged({ type, object: { metadata, spec, status } }: Change<Task>): void {
+    const sinceMs = this.#waiting.get(metadata.name);
+    if (spec.nodeName === undefined) return;
+    if (sinceMs !== undefined) {
+      this.#waiting.delete(metadata.name);
+      this.changedMs = this.#clock.monotonicMs();
+      this.#waitsMs.push(this.changedMs - sinceMs);
+    }
+    if (status.phase === 'Failed' || (type === 'deleted' && status.phase !== 'Succeeded'))
+      this.#endedEarly.add(metadata.name);
+  }
+
+  nodeChanged({ type }: Change<Node>): void {
+    if (type === 'updated') return;
+    this.#count();
+    const nodes = this.#nodes;
+    nodes[type === 'added' ? 'came' : 'went']++;
+    nodes.now += type === 'added' ? 1 : -1;
+    nodes.most = Math.max(nodes.most, nodes.now);
+  }
+
+  /** `speed`: so many seconds of the trace have passed in one. */
+  summary(speed: number): LiveSummary {
+    this.#count();
+    const waits = this.#waitsMs.map((ms) => Math.round(ms / 10) / 100).sort((left, right) => left - right);
+    const quantile = (part: number): number =>
+      waits[Math.min(waits.length - 1, Math.floor(part * waits.length))] ?? 0;
+    const { now: _now, ...nodes } = this.#nodes;
+    return {
+      ...{ tasks: this.#tasks, placed: waits.length, endedEarly: this.#endedEarly.size },
+      waitingSeconds: { p50: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
+      nodes,
+      machineHours: (this.#machineMs * speed) / 3_600_000,
+    };
+  }
+
+  #count(): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#machineMs += (nowMs - this.#countedMs) * this.#nodes.now;
+    this.#countedMs = nowMs;
+  }
+}
