@@ -57,6 +57,8 @@ class Allocation {
   readonly #tree: ShareTree<Seat>;
   /** By queues, with what is offered. */
   readonly #used = new Map<string, ResourceAmounts>();
+  /** Queues that have less than is guaranteed to them. */
+  readonly #short = new Set<string>();
   readonly #offers: OfferedRoom[] = [];
 
   constructor(view: AllocationView) {
@@ -71,8 +73,8 @@ class Allocation {
   run(): OfferedRoom[] {
     const { nodes, queues, random } = this.#view;
     const inOrder = shuffled([...nodes], random);
-    if ([...queues.keys()].some((name) => this.#isShort(name)))
-      for (const [name, node] of inOrder) this.#offerNode(name, node, true);
+    for (const name of queues.keys()) if (this.#isShort(name)) this.#short.add(name);
+    for (const [name, node] of inOrder) if (this.#short.size > 0) this.#offerNode(name, node, true);
     for (const [name, node] of inOrder) this.#offerNode(name, node, false);
     for (const [name, node] of inOrder) if (node.room.hasReserved) this.#offerReserved(name, node);
     return this.#offers;
@@ -110,8 +112,13 @@ class Allocation {
 
   #seat(framework: string, view: FrameworkView, role: string): void {
     const { refusals, patience } = this.#view;
+    // No spread: seats and refusals are read for every node, and such objects are slow to read.
     const seat = {
-      ...{ framework, role, view, used: view.usedIn(role), offers: view.made.get(role) ?? 0 },
+      framework,
+      role,
+      view,
+      used: view.usedIn(role),
+      offers: view.made.get(role) ?? 0,
       refusals: refusals.of(framework, role),
       takesGpus: view.capabilities.has('GPU_RESOURCES'),
       takesRemote: view.capabilities.has('REGION_AWARE'),
@@ -206,8 +213,8 @@ class Allocation {
       return turn === atOnce;
     };
     this.#tree.first(isTaken, (role) => {
+      if (isGuaranteed && !this.#short.has(role)) return false;
       const queue = queues.get(role);
-      if (isGuaranteed && !this.#isShort(role)) return false;
       queueNews = news.of(role);
       most = queue ? withinLimit(amounts, queue, this.#used.get(role)!) : amounts;
       return most !== undefined;
@@ -220,12 +227,15 @@ class Allocation {
   #offer(name: string, node: NodeView, { seat, amounts }: Choice): void {
     const { framework, role, view } = seat;
     // All that are free go with the first offer: they are in nobody's way otherwise.
-    const ports = [...node.offers].some((other) => other.ports.length > 0) ? [] : node.room.ports;
+    const areTaken = node.offers.size > 0 && [...node.offers].some((other) => other.ports.length > 0);
+    const ports = areTaken ? [] : node.room.ports;
     const offer = { framework, role, node: name, amounts, ports };
     node.offers.add(offer);
     view.offers.add(offer);
     view.made.set(role, (view.made.get(role) ?? 0) + 1);
     this.#tree.offered(seat, node.room.hasReserved ? plainRoom(amounts) : amounts);
+    const queue = queueOf(role);
+    if (this.#short.has(queue) && !this.#isShort(queue)) this.#short.delete(queue);
     this.#offers.push(offer);
   }
 }

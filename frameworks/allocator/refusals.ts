@@ -51,7 +51,7 @@ export class Refusals {
           .filter((refusal) => this.#untilMs(refusal, now) > 0 && !isPartOf(refusal, last))
           .map(({ amounts: other, untilMs: endMs, cycle }) => ({ amounts: other, untilMs: endMs, cycle }))
       : [];
-    nodes.set(node, { ...last, times: (known?.times ?? 0) + 1, before });
+    nodes.set(node, { amounts, untilMs, cycle: last.cycle, times: (known?.times ?? 0) + 1, before });
   }
 
   /** It has let the offer run out: others go first at once. */

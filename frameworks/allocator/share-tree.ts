@@ -21,11 +21,11 @@ interface Branch<Leaf> {
   used: ResourceAmounts;
   offers: number;
   share: number;
-  parent?: Branch<Leaf>;
+  parent: Branch<Leaf> | undefined;
   /** In order from the first `first` on. */
   branches: Branch<Leaf>[];
   byName: Map<string, Branch<Leaf>>;
-  leaf?: Leaf;
+  leaf: Leaf | undefined;
 }
 
 /** The frameworks of a role itself, beside the roles below it. */
@@ -105,7 +105,7 @@ export class ShareTree<Leaf extends Contender> {
   #child(parent: Branch<Leaf>, name: string, weight: number): Branch<Leaf> {
     const known = parent.byName.get(name);
     if (known) return known;
-    const branch = { ...newBranch<Leaf>(name, weight), parent };
+    const branch = newBranch(name, weight, parent);
     parent.byName.set(name, branch);
     parent.branches.push(branch);
     return branch;
@@ -125,8 +125,19 @@ export class ShareTree<Leaf extends Contender> {
   }
 }
 
-function newBranch<Leaf>(name: string, weight: number): Branch<Leaf> {
-  return { name, weight, used: {}, offers: 0, share: 0, branches: [], byName: new Map() };
+/** All have the same fields from the start, so that walking them stays fast. */
+function newBranch<Leaf>(name: string, weight: number, parent?: Branch<Leaf>): Branch<Leaf> {
+  return {
+    name,
+    weight,
+    used: {},
+    offers: 0,
+    share: 0,
+    parent,
+    branches: [],
+    byName: new Map(),
+    leaf: undefined,
+  };
 }
 
 function charge<Leaf>(from: Branch<Leaf> | undefined, amounts: ResourceAmounts, offers: number): void {
