@@ -81,6 +81,7 @@ export function poolOf(pool: NodePool, { nodes, told, nowMs, monotonicMs }: Pool
     warm: spec.warm,
     idleAfterMs: durationMs(spec.idleAfter) ?? 0,
     arrivesWithinMs: durationMs(spec.arrivesWithin) ?? 0,
+    ...(spec.balancedBy === undefined ? {} : { balancedBy: spec.balancedBy }),
     wanted: told?.wanted ?? status.wanted ?? spec.min,
     leaving,
     nodes: own.map(({ metadata: { name, creationTimestamp } }) => ({

@@ -14,10 +14,11 @@ export const maxPoolNameLength = 40;
 const dayMs = 86_400_000;
 
 export function nodePoolCauses({ spec }: NodePool): Cause[] {
-  const { min, max, warm, template } = spec;
+  const { min, max, warm, balancedBy, template } = spec;
   return [
     ...causeIf('spec.min', min > max && 'must not be more than max'),
     ...causeIf('spec.warm', warm > max && 'must not be more than max'),
+    ...causeIf('spec.balancedBy', balancedBy !== undefined && qualifiedNameError(balancedBy)),
     ...templateCauses(template),
     ...callCauses(spec.provision, 'spec.provision'),
     ...callCauses(spec.release, 'spec.release'),

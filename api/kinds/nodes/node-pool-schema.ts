@@ -83,6 +83,11 @@ const nodePoolSpecShape = closedObject(
     ),
     release: callShape('Returns a machine. It succeeds too when the machine is no more, or never was.'),
     idleAfter: withDefault(text('How long a machine has nothing to do before it is returned.'), '10m'),
+    balancedBy: optional(
+      text(
+        'A label of nodes, such as their zone. Of idle machines, those go first whose value most have. Default: the oldest.',
+      ),
+    ),
     arrivesWithin: withDefault(text('How long a machine may take to join. It is returned after that.'), '5m'),
     lostAfter: withDefault(text('How long a node is unreachable before its machine is returned.'), '15m'),
   },

@@ -51,3 +51,8 @@ it('what was told last counts, and a provider that has failed is not asked befor
   });
   expect(poolOf(failing, { nodes: [], told, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage).toBeUndefined();
 });
+
+it('the label that a NodePool is balanced by reaches who chooses the machines that go', () => {
+  const balanced = { ...pool, spec: { ...pool.spec, balancedBy: 'zone' } };
+  expect(poolOf(balanced, { nodes: [], told: undefined, nowMs, monotonicMs: 0 }).balancedBy).toBe('zone');
+});

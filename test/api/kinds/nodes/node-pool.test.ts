@@ -36,6 +36,11 @@ describe('a pool', () => {
     expect(pool().metadata.finalizers).toEqual(['gantry.dev/machines']);
   });
 
+  test('may be balanced by a label, and by nothing else', () => {
+    expect(causes({ balancedBy: 'topology.kubernetes.io/zone' })).toEqual([]);
+    expect(causes({ balancedBy: 'no label' })).toEqual([expect.stringMatching(/^spec.balancedBy: /)]);
+  });
+
   test.each<[object, string]>([
     [{ min: 4 }, 'spec.min: must not be more than max'],
     [{ warm: 4 }, 'spec.warm: must not be more than max'],
