@@ -24,6 +24,9 @@ interface Machine {
   runs: Run[];
 }
 
+/** Not infinite: ends are subtracted from each other. */
+const forEver = 1e12;
+
 /** Seconds of machines of one kind, times their cost. */
 export function knownEndsMachineSeconds(
   trace: readonly SimTask[],
@@ -41,7 +44,7 @@ export function knownEndsMachineSeconds(
     for (const { since, until } of gone) sum += Math.min(until, untilSeconds) - since;
     machines = staying;
   };
-  for (const { task, arrival, duration = Number.POSITIVE_INFINITY } of longestFirst(trace)) {
+  for (const { task, arrival, duration = forEver } of longestFirst(trace)) {
     retire(arrival);
     const run = { endsAt: arrival + duration, requests: { ...taskRequests(task.spec), pods: 1 } };
     if (!fits(run.requests, room)) continue;

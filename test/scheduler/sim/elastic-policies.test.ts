@@ -62,6 +62,11 @@ describe('a study of policies', () => {
     expect(knownEndsMachineHours).toBeGreaterThan(leastMachineHours);
   });
 
+  it('lets who knows all ends put tasks without an end on one machine', () => {
+    const trace = parseTrace('arrival,cpu,memory,count\n0,4,1Gi,4', 'trace.csv');
+    expect(knownEndsMachineSeconds(trace, pools[0]!, 7200)).toBe(7200);
+  });
+
   it('takes the kinds of a list of nodes as pools, at a price by size', () => {
     const small = (name: string) => nodeOf(name, { allocatable: { cpu: '8', memory: '32Gi', pods: '110' } });
     const made = poolsOf([node, small('a'), small('b')]);
