@@ -7,6 +7,7 @@ import type { Event, Task } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../api/meta/clock.ts';
 import { signal } from '../../cluster/machine/process-identity.ts';
 import { removeNodeRoutes } from '../../nodeagent/network/routes/node-routes.ts';
+import { removeSourceTable } from '../../nodeagent/network/source-guard.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -134,7 +135,8 @@ describe('a task that may run at most once', () => {
   it('does not run on a second machine that has taken the name and the certificate of its node', async () => {
     const [{ spec } = { spec: undefined }] = await tasksOf('once');
     const agent = cluster.parts.parts[`node-${spec?.nodeName}`];
-    const { bridge } = cluster.record;
+    const { bridge, nodes } = cluster.record;
+    const { taskCidr = '' } = nodes.find(({ name }) => name === spec?.nodeName) ?? {};
     const [port] = await freePorts(1);
     const [node = '', ...flags] = readFileSync(`/proc/${agent?.pid}/cmdline`, 'utf8')
       .split('\0')
@@ -142,10 +144,13 @@ describe('a task that may run at most once', () => {
     const scratch = join(cluster.runDirectory, 'twin');
     const others = ['--root-dir', scratch, '--run-dir', scratch, '--address', bridge?.address ?? ''];
     const network = ['--port', String(port), '--dns-port', '0', '--service-proxy', 'none'];
+    // IPv4 alone, like its address.
+    const range = ['--task-cidr', taskCidr];
     const before = copies('once');
-    const second = await execa(node, [...flags, ...others, ...network], { reject: false });
+    const second = await execa(node, [...flags, ...others, ...network, ...range], { reject: false });
     // It was on this machine's own network, whose packets of other clusters its rules would change.
     await removeNodeRoutes();
+    await removeSourceTable();
     expect(second.exitCode).toBe(1);
     expect(second.stderr).toMatch(/^node n\d has an agent already, at [\d.]+:\d+: give this machine a name/);
     expect(copies('once')).toEqual(before);

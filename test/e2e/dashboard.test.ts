@@ -144,10 +144,17 @@ it('opens a shell in a task', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/stays' }).click();
   await page.getByRole('button', { name: 'stays-0-0' }).click();
+  // The page of the job that was deleted may have asked for it once more.
+  expect(errors.splice(0).filter((error) => !error.includes('404'))).toEqual([]);
   await page.getByRole('link', { name: 'All about stays-0-0' }).click();
   const opening = page.context().waitForEvent('page');
   await page.getByRole('link', { name: 'Shell' }).click();
   const shell = await opening;
+  // What is typed before the shell is there goes nowhere.
+  await shell
+    .getByText(/[#$]\s*$/)
+    .first()
+    .waitFor();
   await shell.getByRole('textbox').pressSequentially('exit $((6 * 7))\n');
   await shell.getByText('the shell ended with exit code 42').first().waitFor();
   expect(errors).toEqual([]);

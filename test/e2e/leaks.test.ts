@@ -106,6 +106,8 @@ async function runCycles(from: number, count: number): Promise<void> {
 interface Network {
   /** Tables, sorted: one that is written anew goes to the end of the list. */
   nft: string[];
+  /** Whether the table of who may send what has links of tasks: the agent takes them out once a minute. */
+  holdsLinks: boolean;
   iptables: string;
   links: string[];
   namespaces: string[];
@@ -123,11 +125,11 @@ async function network(): Promise<Network> {
   };
   const counted = /\[\d+:\d+\]|^#.*$|counter packets \d+ bytes \d+/gm;
   const links = JSON.parse(await inside('ip', '-json', 'link')) as { ifname: string }[];
+  const tables = `${await inside('nft', 'list', 'ruleset')}\n`.replace(counted, '').split(/^(?=table)/m);
+  const isOfSources = (table: string): boolean => table.startsWith('table bridge gantry-sources');
   return {
-    nft: `${await inside('nft', 'list', 'ruleset')}\n`
-      .replace(counted, '')
-      .split(/^(?=table)/m)
-      .sort(),
+    nft: tables.filter((table) => !isOfSources(table)).sort(),
+    holdsLinks: tables.some((table) => isOfSources(table) && table.includes('elements')),
     iptables: (await inside('iptables-save')).replace(counted, ''),
     links: links.map(({ ifname }) => ifname).sort(),
     namespaces: readdirSync('/var/run/netns').filter((name) => name.includes(cluster.machineName)),
@@ -154,7 +156,7 @@ it(
     await eventually('the first ones leave nothing', () => nodeTraces(cluster, 'n1').length === 0);
     const before = await eventually('the last endpoint has left the rules', async () => {
       const now = await network();
-      return now.nft.join('').includes('dport 80 reject') && now;
+      return now.nft.join('').includes('dport 80 reject') && { ...now, holdsLinks: false };
     });
     const rules = before.iptables.split('\n').filter((line) => line.startsWith('-A'));
     expect(rules, 'tasks that start side by side make shared rules once').toEqual([...new Set(rules)]);
@@ -173,5 +175,5 @@ it(
     });
     expect(agentPid()).toBe(agentBefore);
   },
-  60_000 + cycles * 10_000,
+  150_000 + cycles * 10_000,
 );

@@ -2,8 +2,8 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { answerTo, Refusal } from '../answer.ts';
-import { currentKey, keepKey } from './key.ts';
 import { usePolled } from '../polled.ts';
+import { currentKey, keepKey } from './key.ts';
 import { beginLogin, logOut } from './provider.ts';
 
 /** The children once there is a key. `problem`: why the login that has just ended gave none. */
