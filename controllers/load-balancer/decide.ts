@@ -12,7 +12,9 @@ import {
   answeringNodeAnnotation,
   balancedAddresses,
   ownBalancerClass,
+  pendingCondition,
 } from '../../api/kinds/services/load-balancer.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import {
   type AddressRange,
   canonicalAddress,
@@ -46,7 +48,8 @@ export interface BalancerView {
 export type BalancerStep =
   | { type: 'balance'; service: Service; addresses: string[]; node: string | undefined }
   | { type: 'release'; service: Service }
-  | { type: 'wait'; service: Service; message: string };
+  | { type: 'wait'; service: Service; message: string }
+  | { type: 'explain'; service: Service; message: string | undefined };
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
   // One that is no load balancer any more has its address until it is released.
@@ -64,6 +67,22 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
       isDeepStrictEqual(addresses, before) &&
       node === service.metadata.annotations?.[answeringNodeAnnotation];
     return isSame ? waiting : [{ type: 'balance', service, addresses, node }, ...waiting];
+  });
+}
+
+/** For services whose status does not say why they wait, or still does. One that `steps` change has its turn after that. */
+export function decideExplanations(
+  services: readonly Service[],
+  steps: readonly BalancerStep[],
+): BalancerStep[] {
+  const waiting = new Map(
+    steps.flatMap((step) => (step.type === 'wait' ? [[step.service, step.message]] : [])),
+  );
+  const changing = new Set(steps.flatMap(({ type, service }) => (type === 'wait' ? [] : [service])));
+  return services.flatMap((service): BalancerStep[] => {
+    const message = waiting.get(service);
+    const isSaid = conditionOf(service.status.conditions, pendingCondition)?.message === message;
+    return isSaid || changing.has(service) ? [] : [{ type: 'explain', service, message }];
   });
 }
 

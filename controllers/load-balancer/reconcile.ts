@@ -11,6 +11,8 @@ import {
   allottedAddresses,
   answeringNodeAnnotation,
   balanced,
+  explained,
+  pendingCondition,
   poolRecord,
   released,
 } from '../../api/kinds/services/load-balancer.ts';
@@ -22,7 +24,7 @@ import { type Caches, controller, type ReconcileContext, type Result } from '../
 import { byLabel } from '../../client/object-cache.ts';
 import { isRefusal } from '../ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
-import { type BalancerStep, decideBalancing } from './decide.ts';
+import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
 import { HeardNodes } from './heard-nodes.ts';
 
 /** All services are one piece of work. */
@@ -35,8 +37,6 @@ export const loadBalancerController = (given?: AddressPool) => {
   /** What was said last of services that wait, by uid: not to say it with every look. */
   const told = new Map<string, string>();
   const toEverything = () => [everything];
-  const isBalanced = (service: Service | undefined): boolean =>
-    service !== undefined && (service.spec.type === 'LoadBalancer' || allottedAddresses(service).length > 0);
   return controller(Service)
     .when(() => false)
     .watches(Service, toEverything, (change) =>
@@ -69,7 +69,8 @@ export const loadBalancerController = (given?: AddressPool) => {
         nodeAddresses: all.flatMap(({ status }) => (status.addresses ?? []).map(({ address }) => address)),
         endpointNodes: (service) => endpointNodes(service, context),
       });
-      const problems = [...steps.filter((step) => step.type === 'wait'), ...(await writeAll(steps, context))];
+      const refused = await writeAll([...steps, ...decideExplanations(services, steps)], context);
+      const problems = [...steps.filter((step) => step.type === 'wait'), ...refused];
       for (const uid of told.keys())
         if (!problems.some(({ service }) => service.metadata.uid === uid)) told.delete(uid);
       for (const { service, message } of problems) {
@@ -81,6 +82,13 @@ export const loadBalancerController = (given?: AddressPool) => {
       return { requeueAfterMs: lookMs };
     });
 };
+
+/** Or it was, and its status still says so. */
+function isBalanced(service: Service | undefined): boolean {
+  if (!service) return false;
+  const isPending = isConditionTrue(service.status.conditions, pendingCondition);
+  return service.spec.type === 'LoadBalancer' || allottedAddresses(service).length > 0 || isPending;
+}
 
 function nodeFacts({ metadata, status }: Node): unknown[] {
   return [isConditionTrue(status.conditions, 'Ready'), metadata.labels, metadata.deletionTimestamp];
@@ -131,8 +139,9 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   const failures: unknown[] = [];
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
-      if (isRefusal(error)) refused.push({ service: step.service, message: messageOf(error) });
-      else failures.push(error);
+      if (!isRefusal(error)) failures.push(error);
+      // An event says why it waits all the same.
+      else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
     });
   if (failures.length > 0) throw failures[0];
   return refused;
@@ -154,6 +163,10 @@ async function write(step: BalancerStep, context: ReconcileContext): Promise<voi
   const { client, clock, events } = context;
   if (step.type === 'wait') return;
   const { service } = step;
+  if (step.type === 'explain') {
+    await client.updateStatus(Service, explained(service, step.message, clock.now()));
+    return;
+  }
   if (step.type === 'release') {
     await client.updateStatus(Service, released(service));
     return;

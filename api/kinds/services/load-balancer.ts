@@ -18,6 +18,9 @@ export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balan
 /** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
 export const allottedCondition = 'gantry.dev/AddressAllotted';
 
+/** Condition of a service while it lacks an address that it asks for; its message says why. */
+export const pendingCondition = 'gantry.dev/AddressPending';
+
 /** Annotation of such a service: the node that answers for its addresses on their link. */
 export const answeringNodeAnnotation = 'gantry.dev/answering-node';
 
@@ -108,6 +111,20 @@ export function released(service: Service): Service {
     metadata: withAnswering(service, undefined),
     status: { ...status, loadBalancer: {}, ...(others.length > 0 ? { conditions: others } : {}) },
   };
+}
+
+/** The service with why it lacks an address; without `message`, with nothing about that. */
+export function explained(service: Service, message: string | undefined, nowMs: number): Service {
+  const { conditions = [], ...status } = service.status;
+  const next =
+    message === undefined
+      ? conditions.filter(({ type }) => type !== pendingCondition)
+      : withCondition(
+          conditions,
+          { type: pendingCondition, status: 'True', reason: 'AllocationFailed', message },
+          nowMs,
+        );
+  return { ...service, status: { ...status, ...(next.length > 0 ? { conditions: next } : {}) } };
 }
 
 function withAnswering({ metadata }: Service, node: string | undefined): Service['metadata'] {

@@ -1,8 +1,14 @@
 /** The load balancer controller on the real API server: what a user sees, and who answers when a node is gone. */
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ConfigMap, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
-import { answeringNodeAnnotation, balanced, poolRecord } from '../../../api/kinds/services/load-balancer.ts';
+import {
+  answeringNodeAnnotation,
+  balanced,
+  pendingCondition,
+  poolRecord,
+} from '../../../api/kinds/services/load-balancer.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
@@ -84,6 +90,21 @@ it('a service without addresses to choose from waits, an event says why, and a r
   });
   await cluster.client.create(ConfigMap, { metadata: { ...poolRecord }, data: { addresses: '192.0.2.7' } });
   await cluster.until(async () => (await addressOf('web')) === '192.0.2.7');
+});
+
+it('the status of a service says that the pool is used up, until it has an address or wants none', async () => {
+  await run('192.0.2.200');
+  await expose('web');
+  await cluster.until(() => addressOf('web'));
+  for (const name of ['shop', 'blog']) await expose(name);
+  const why = async (name: string): Promise<string | undefined> =>
+    conditionOf((await cluster.client.get(Service, at(name))).status.conditions, pendingCondition)?.message;
+  for (const name of ['shop', 'blog']) expect(await cluster.until(() => why(name))).toContain('are taken');
+  expect(await why('web')).toBeUndefined();
+  await cluster.client.patch(Service, at('blog'), { type: 'merge', body: { spec: { type: 'NodePort' } } });
+  await cluster.client.delete(Service, at('web'));
+  await cluster.until(async () => (await why('shop')) === undefined && (await why('blog')) === undefined);
+  expect(await addressOf('shop')).toBe('192.0.2.200');
 });
 
 it('an event says that it is for want of endpoints that nobody answers', async () => {
