@@ -42,7 +42,7 @@ export interface Backend {
   quotaUsage: QuotaUsage;
   objects: ObjectStore;
   /** Writes down what happens, once it is started. */
-  journal: { start(): void; stop(): Promise<void> };
+  journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;
   kinds: KindTable;
   clock: Clock;

@@ -46,6 +46,12 @@ test('the timeline of a node has what was placed there and what went wrong there
   ]);
 });
 
+test('what was changed a moment ago is told, and once, however many ask', async () => {
+  await line.cluster.client.create(ConfigMap, { metadata: { namespace: 'default', name: 'fresh' } });
+  const answers = await Promise.all([1, 2, 3].map(() => line.gantry('timeline cm/fresh')));
+  for (const { out } of answers) expect(out.match(/configmap\/fresh/g)).toHaveLength(1);
+});
+
 test('changes of one second are told in the order in which they were made', async () => {
   const metadata = { namespace: 'default', name: 'colours' };
   await line.cluster.client.create(ConfigMap, { metadata, data: { colour: 'red' } });

@@ -18,7 +18,7 @@ const pieceCharacters = 64 * 1024;
 const filters = ['namespace', 'kind', 'name', 'job', 'node'] as const;
 
 export function answerJournal(
-  { store, cache, grants, clock }: Backend,
+  { store, cache, grants, clock, journal }: Backend,
   { request, query, user }: { request: ApiRequest; query: URLSearchParams; user: User },
 ): ApiResponse {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
@@ -44,6 +44,8 @@ export function answerJournal(
     (name === undefined || isAbout(entry, { kind, name })) &&
     (!notable || isNotable(entry));
   const lines = async function* (): AsyncGenerator<Buffer> {
+    // Who has just changed something finds it. A store that takes nothing can still be read.
+    await journal.write().catch(() => {});
     let text = '';
     for await (const entry of readJournal(store, { fromMs, toMs })) {
       if (fits(entry)) text += `${JSON.stringify(entry)}\n`;

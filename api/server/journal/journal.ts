@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { deflateRawSync, inflateRaw } from 'node:zlib';
 import type { JournalEntry } from '../../kinds/journal-entry.ts';
 import type { Clock } from '../../meta/clock.ts';
+import { InFlightLimit } from '../../meta/in-flight-limit.ts';
 import type { Logger } from '../../meta/logger.ts';
 import { Loop } from '../../meta/loop.ts';
 import type { Store } from '../../store/store.ts';
@@ -39,6 +40,8 @@ const usualBytes = 64 << 20;
 export class Journal implements WriteObserver {
   readonly #parts: JournalParts;
   readonly #loops: readonly Loop[];
+  /** Two writes at once would store the same entries. */
+  readonly #turns = new InFlightLimit(1);
   #waiting: JournalEntry[] = [];
 
   constructor(parts: JournalParts) {
@@ -78,7 +81,11 @@ export class Journal implements WriteObserver {
   }
 
   /** Stores what has been noted. */
-  async write(): Promise<void> {
+  write(): Promise<void> {
+    return this.#turns.run(() => this.#writeWaiting());
+  }
+
+  async #writeWaiting(): Promise<void> {
     const { writes, expiry } = this.#parts;
     this.#waiting = this.#waiting.slice(-mostWaiting);
     while (this.#waiting.length > 0) {
