@@ -1,5 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { setAuthoritiesAside } from './test/kit/extra-authorities.ts';
+
+setAuthoritiesAside();
 
 /**
  * For what hangs, not for what is slow: the machine may be busy, or of half the usual speed. Waiting for something that
