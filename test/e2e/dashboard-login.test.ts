@@ -7,6 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ApiServerProcess } from '../kit/api-server-process.ts';
 import { startBrowser } from '../kit/browser.ts';
+import { patience } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { Lines } from '../kit/lines.ts';
 import { clientId, startTokenProvider, type TokenProvider } from '../kit/token-provider.ts';
@@ -70,6 +71,8 @@ async function createTeam(): Promise<void> {
 }
 
 const key = (): Promise<unknown> => page.evaluate('localStorage.getItem("key")');
+const loggedInAs = (name: string): Promise<void> =>
+  page.getByRole('navigation').getByText(`${name}@example.com`).waitFor();
 
 it('a link leads to its page by way of the provider', async () => {
   await page.goto(`${address}#/jobs/team-a/shop`);
@@ -78,8 +81,8 @@ it('a link leads to its page by way of the provider', async () => {
   await page.locator('[name=password]').fill('any');
   await page.getByRole('button', { name: 'Sign-in' }).click();
   await page.getByRole('button', { name: 'Continue' }).click();
-  await page.getByText('anna@example.com').waitFor();
-  await page.getByRole('heading', { name: /shop/ }).waitFor();
+  await loggedInAs('anna');
+  await page.getByRole('heading', { name: /shop/ }).first().waitFor();
   expect(page.url()).toBe(`${address}#/jobs/team-a/shop`);
 });
 
@@ -94,7 +97,7 @@ it('what she changes there is on record under her name', async () => {
 
 it('who may read one namespace alone chooses it', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByText(/jobs.* is forbidden/).waitFor();
+  await page.getByText(/^jobs.* is forbidden/).waitFor();
   await page.getByLabel('Namespace').fill('team-a');
   await page.getByLabel('Namespace').press('Enter');
   await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
@@ -107,9 +110,8 @@ it('a token that has ended is renewed without a question', async () => {
     sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
     localStorage.key = 'ended';
   `);
-  await page.reload();
-  await page.getByText('anna@example.com').waitFor();
-  expect(await key()).toMatch(/^ey/);
+  await expect.poll(key, patience).toMatch(/^ey/);
+  await loggedInAs('anna');
 });
 
 it('after logging out nothing is left, and a token of her own lets her in again', async () => {
@@ -121,12 +123,12 @@ it('after logging out nothing is left, and a token of her own lets her in again'
   const token = await provider.token({ email: 'ben@example.com', email_verified: true });
   await page.getByLabel('Token').fill(` ${token} `);
   await page.getByLabel('Token').press('Enter');
-  await page.getByText('ben@example.com').waitFor();
+  await loggedInAs('ben');
 });
 
 it('a link cannot make its reader somebody else', async () => {
   const before = await key();
   await page.goto(`${address}?code=planted&state=planted#key=${await provider.token()}`);
-  await page.getByText('ben@example.com').waitFor();
+  await loggedInAs('ben');
   expect(await key()).toBe(before);
 });
