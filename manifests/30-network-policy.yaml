@@ -34,6 +34,7 @@ spec:
     metadata: {labels: {app: safe}}
     spec:
       hostNetwork: false                # an address of its own, by which policies know it
+      terminationGracePeriodSeconds: 1
       containers:
         - name: httpd
           image: busybox

@@ -32,6 +32,7 @@ spec:
       labels: {app: harbour}
     spec:
       hostNetwork: false
+      terminationGracePeriodSeconds: 1
       containers:
         - name: httpd
           image: busybox

@@ -52,6 +52,7 @@ spec:
       labels: {app: beacon}
     spec:
       hostNetwork: false
+      terminationGracePeriodSeconds: 1
       containers:
         - name: httpd
           image: busybox
@@ -71,6 +72,7 @@ spec:
       labels: {app: beacon-next}
     spec:
       hostNetwork: false
+      terminationGracePeriodSeconds: 1
       containers:
         - name: httpd
           image: busybox

@@ -21,6 +21,7 @@ spec:
             sources:
               - podCertificate: {signerName: gantry.dev/service, keyPath: tls.key, certificateChainPath: tls.crt}
               - clusterTrustBundle: {signerName: gantry.dev/service, path: ca.crt}
+      terminationGracePeriodSeconds: 1
       containers:
         - name: main
           # Whoever shows no certificate of the cluster gets no answer.
