@@ -11,18 +11,23 @@ import { Listed, Table } from './parts.tsx';
 import { type Polled, usePolledList } from './polled.ts';
 import { Waiting } from './waiting.tsx';
 
+/** Five lists of a whole cluster are asked for less often than one object. */
+const everyMs = 5000;
+
 /** What the rows show. */
 const jobs = {
+  everyMs,
   properties: [
     ...['spec', 'type', 'replicas', 'scale', 'min', 'max', 'completions', 'parallelism', 'completionMode'],
     ...['status', 'phase', 'nodes', 'readyReplicas', 'succeeded', 'running', 'pending', 'unknown'],
   ],
 };
-const workflows = { properties: ['spec', 'steps', 'after', 'status', 'phase'] };
+const workflows = { everyMs, properties: ['spec', 'steps', 'after', 'status', 'phase'] };
 const cronJobs = {
+  everyMs,
   properties: ['spec', 'schedule', 'timeZone', 'suspend', 'status', 'nextScheduleTime', 'active'],
 };
-const frameworks = { properties: ['spec', 'roles', 'status', 'tasks', 'connected'] };
+const frameworks = { everyMs, properties: ['spec', 'roles', 'status', 'tasks', 'connected'] };
 
 export function Jobs() {
   const [wanted, setWanted] = useState('');
@@ -49,7 +54,7 @@ export function Jobs() {
           onChange={({ currentTarget }) => choose(currentTarget.value.trim())}
         />
       </p>
-      <Waiting api={api} />
+      <Waiting api={api} everyMs={everyMs} />
       <h2>Jobs</h2>
       <Listed of={usePolledList<Job>(`${api}/jobs`, query, jobs)}>
         {(items) => (

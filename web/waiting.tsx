@@ -5,11 +5,11 @@ import { Listed, Table, TaskName, taskProperties } from './parts.tsx';
 import { usePolledList } from './polled.ts';
 
 /** `api`: the path below which `tasks` are. */
-export function Waiting({ api }: { api: string }) {
+export function Waiting({ api, everyMs }: { api: string; everyMs: number }) {
   const waiting = usePolledList<Task>(
     `${api}/tasks`,
     { fieldSelector: 'status.phase=Pending' },
-    { properties: taskProperties },
+    { properties: taskProperties, everyMs },
   );
   if (waiting.data?.items.length === 0) return null;
   return (
