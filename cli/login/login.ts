@@ -9,7 +9,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { logInWith, type Provider, renewTokens } from './provider-login.ts';
+import { logInWith, type Provider, providersOf, renewTokens } from './provider-login.ts';
 import { endOf, TokenCache } from './token-cache.ts';
 
 export interface ProviderOptions {
@@ -31,7 +31,7 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
   ]);
   // As nobody: the login that the context has may be the one that is over.
   const client = connect({ ...cluster, namespace });
-  const { providers } = (await client.raw('/login-providers')) as { providers: Provider[] };
+  const providers = await providersOf(client);
   client.close();
   const provider = chosenProvider(providers, options);
   const tell = (text: string): void => io.err(text);

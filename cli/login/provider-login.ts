@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net';
 import type { Configuration, TokenEndpointResponse } from 'openid-client';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { providerFetch } from '../../api/meta/provider-fetch.ts';
+import type { Client } from '../../client/client.ts';
 
 type Discovered = [typeof import('openid-client'), Configuration];
 
@@ -36,6 +37,11 @@ export interface LoginOptions {
 /** Asked for where the provider knows them. */
 const scopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
 const patienceMs = 10 * 60_000;
+
+/** Those that the cluster trusts; anybody may ask. */
+export async function providersOf(client: Client): Promise<Provider[]> {
+  return ((await client.raw('/login-providers')) as { providers: Provider[] }).providers;
+}
 
 /** Whoever begins a login keeps these until the person comes back. */
 export type LoginSecrets = Record<'verifier' | 'state' | 'nonce', string>;

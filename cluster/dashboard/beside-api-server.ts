@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import type { Clock } from '../../api/meta/clock.ts';
 import { commandContext, sessionWith } from '../../cli/context.ts';
 import { viewerIn } from '../../cli/dashboard/viewer.ts';
-import type { Provider } from '../../cli/login/provider-login.ts';
+import { providersOf } from '../../cli/login/provider-login.ts';
 import { processTerminal } from '../../cli/tasks/terminal.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
@@ -56,10 +56,6 @@ async function askOnce<T>(config: ClusterConfig, ask: (client: Client) => Promis
   } finally {
     client.close();
   }
-}
-
-async function providersOf(client: Client): Promise<Provider[]> {
-  return ((await client.raw('/login-providers')) as { providers: Provider[] }).providers;
 }
 
 /** Its commands see nothing of this machine: no environment, no kubeconfig, no terminal. */
