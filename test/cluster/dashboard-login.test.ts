@@ -140,6 +140,11 @@ test('buttons act as who presses them, and only from its own pages', async () =>
   expect(await replicas()).toBe(3);
 });
 
+test('regression: a refusal comes back, however much was sent with the request', async () => {
+  const long = { body: { text: 'x'.repeat(2 ** 18) }, origin: 'https://evil.example' };
+  for (let time = 0; time < 50; time++) expect((await ask('/actions', tokens.editor, long)).status).toBe(403);
+});
+
 test('a shell is opened with the rights of who asks for it', async () => {
   const end = (token: string, from = origin): Promise<string> =>
     new Promise((resolve) => {

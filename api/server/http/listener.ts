@@ -266,8 +266,9 @@ class SocketRequest implements ApiRequest {
     if (!this.mayUpgrade && hasBody(this.#raw)) this.body = await bodyOf(this.#raw);
   }
 
+  /** What its reader leaves can still be discarded. */
   bodyStream(): AsyncIterable<Buffer> {
-    return this.#raw;
+    return this.#raw.iterator({ destroyOnReturn: false });
   }
 
   /** Made when somebody looks: most requests are over before a client could go away. */

@@ -9,7 +9,6 @@ import {
   type IncomingMessage,
 } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { connect as connectTls } from 'node:tls';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
@@ -35,6 +34,7 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
   const port = await passage.connect();
   // A server of a task's own has no certificate that anybody could check.
   const socket = passage.isSecure ? connectTls({ socket: port, rejectUnauthorized: false }) : port;
+  readOnWhenUnheard(socket);
   const sent = httpRequest({
     createConnection: () => socket,
     method: request.method,
@@ -43,9 +43,10 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
     signal: request.signal,
   });
   const answered = answerOf(sent);
-  const body = request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]);
-  // What breaks here is told by `answered`.
-  pipeline(Readable.from(body), sent).catch(() => {});
+  const body = Readable.from(request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]));
+  // No pipeline: it would destroy a request that was answered early, and what is not yet read of the answer with it.
+  body.on('error', (error) => sent.destroy(error)).pipe(sent);
+  sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;
   const headers = answerHeaders(response.headers, request, passage);
   if (upgraded)
@@ -57,6 +58,18 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
     headers,
     body: isPage ? withLinksBelow(passage.prefix, response) : response,
   };
+}
+
+/**
+ * A server may answer and hang up before it has heard all of a request. Node.js closes a socket that takes no more, and the answer
+ * in it with it. What cannot be written is dropped instead: reading comes to the answer, or to the end.
+ */
+function readOnWhenUnheard(socket: Duplex): void {
+  const unlessHungUp = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) =>
+    done(error?.code === 'EPIPE' || error?.code === 'ECONNRESET' ? null : error);
+  const { _write: write, _writev: writeMany } = socket;
+  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, unlessHungUp(done));
+  if (writeMany) socket._writev = (chunks, done) => writeMany.call(socket, chunks, unlessHungUp(done));
 }
 
 function headersOf(

@@ -1,0 +1,48 @@
+/** A request that is passed on to a server which does not wait for all of it. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+import type { ApiResponse } from '../../../../api/server/http/request.ts';
+import { passOn } from '../../../../api/server/verbs/proxied-request.ts';
+
+/** The body goes on just when the server has said `answer` and hung up. */
+async function passToWhoHangsUp(answer: string): Promise<ApiResponse> {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-test-'));
+  const path = join(directory, 'socket');
+  const server = createServer((socket) =>
+    socket.once('data', () => {
+      socket.write(answer);
+      socket.destroy();
+      server.emit('hung up');
+    }),
+  ).listen(path);
+  onTestFinished(() => {
+    server.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  await once(server, 'listening');
+  const hungUp = once(server, 'hung up');
+  async function* bodyStream(): AsyncIterable<Buffer> {
+    yield Buffer.from('first');
+    await hungUp;
+    yield Buffer.from('second');
+  }
+  const { signal } = new AbortController();
+  return passOn(
+    { method: 'POST', url: '/', headers: {}, body: Buffer.alloc(0), bodyStream, signal },
+    { prefix: '', path: '/', isSecure: false, connect: async () => connect(path) },
+  );
+}
+
+test('regression: a refusal that comes before the body has been sent is passed back', async () => {
+  const { status, body } = await passToWhoHangsUp('HTTP/1.1 403 Forbidden\r\ncontent-length: 2\r\n\r\nno');
+  expect([status, await text(body as AsyncIterable<Buffer>)]).toEqual([403, 'no']);
+});
+
+test('who hangs up without a word is unavailable', async () => {
+  await expect(passToWhoHangsUp('')).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+});
