@@ -3,11 +3,12 @@
  * first, so that whoever goes on after a crash knows of every machine that was ever asked for.
  */
 import { durationMs } from '../../api/kinds/human-duration.ts';
+import { machinesLacking } from '../../api/kinds/nodes/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { poolConditions } from './conditions.ts';
-import { isAwaited, isHeard, nextMachine, type Sight, type Terms } from './machine-step.ts';
+import { isAwaited, isHeard, nextMachine, type Sight, secondsOnItsWay, type Terms } from './machine-step.ts';
 import { idPrefix, isNameless, type Match, matchNodes, whyNone } from './matching.ts';
 import { decideSteps, type Step } from './steps.ts';
 import { Tally } from './tally.ts';
@@ -53,12 +54,18 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     const sight = sightOf(match, at);
     const why = match.node ? undefined : whyNone(match, sight.answer, { matches, nodeNamed: view.nodeNamed });
     const machine = why === undefined ? nextMachine(match.machine, sight, terms) : undefined;
-    tally.count(match.machine, machine, why === undefined ? sight.answer : { ok: false, message: why });
+    tally.count(match, machine, why === undefined ? sight.answer : { ok: false, message: why });
     return machine ? [{ machine, node: match.node }] : [];
   });
   const wanted = isOver ? 0 : Math.min(spec.max, Math.max(spec.min, status.wanted ?? spec.min));
   const kept = withoutSurplus(next, wanted, terms);
-  const lacking = wanted - stayingCount(kept, view);
+  const lacking = machinesLacking({
+    missing: wanted - stayingCount(kept, view),
+    awaitedSeconds: kept.flatMap(({ machine }) =>
+      isAwaited(machine) ? secondsOnItsWay(machine, nowMs) : [],
+    ),
+    arrivalSeconds: tally.told().arrivalSeconds,
+  });
   const asked = view.problem || isOver ? [] : tally.ask(kept, lacking, prefix);
   const all = [...kept, ...asked.map((machine): Match => ({ machine, node: undefined }))];
   const machines = all.map(({ machine }) => machine);
@@ -112,9 +119,9 @@ function withoutSurplus(matches: Match[], wanted: number, terms: Terms): Match[]
   });
 }
 
-/** Nodes to reckon with, and machines on their way. One that is not heard of any more counts for nothing. */
+/** Nodes to reckon with. One that is not heard of any more counts for nothing. */
 function stayingCount(matches: readonly Match[], view: PoolView): number {
   const stays = ({ machine, node }: Match): boolean =>
-    isAwaited(machine) || (machine.phase === 'Joined' && node !== undefined && !view.isLost(node));
+    machine.phase === 'Joined' && node !== undefined && !view.isLost(node);
   return matches.filter(stays).length;
 }

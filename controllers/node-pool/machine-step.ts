@@ -104,6 +104,11 @@ function returned(machine: Machine, sight: Sight, terms: Terms): Machine | undef
 
 export const isAwaited = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';
 
+/** Since its provider has said that it comes; none before that. */
+export function secondsOnItsWay({ phase, since }: Machine, atMs: number): number {
+  return phase === 'Arriving' ? Math.max(0, atMs - Date.parse(since)) / 1000 : 0;
+}
+
 export function isHeard({ status }: Node): boolean {
   return conditionOf(status.conditions, 'Ready')?.status === 'True';
 }

@@ -1,5 +1,6 @@
 /** When there is something to decide about a pool though nothing has changed. Pure. */
 import { durationMs } from '../../api/kinds/human-duration.ts';
+import { overdueAfterSeconds } from '../../api/kinds/nodes/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 
 /** Evictions that were refused are asked for again, and nodes that are not heard of looked at. */
@@ -13,8 +14,9 @@ export function nextLookMs({ spec, status }: NodePool, nowMs: number): number | 
     time === undefined ? [] : Date.parse(time),
   );
   const arrivesWithinMs = durationMs(spec.arrivesWithin) ?? 0;
+  const overdueMs = Math.min(arrivesWithinMs, overdueAfterSeconds(status.arrivalSeconds) * 1000);
   const arrivals = machines.flatMap(({ phase, since }) =>
-    phase === 'Arriving' ? Date.parse(since) + arrivesWithinMs : [],
+    phase === 'Arriving' ? [overdueMs, arrivesWithinMs].map((ms) => Date.parse(since) + ms) : [],
   );
   const isRestless = ({ phase }: Machine): boolean => phase === 'Leaving';
   const dueMs = [...times, ...arrivals]

@@ -2,11 +2,12 @@
  * Counts what failed, says what happened, and asks for machines as far as that allows: a provider that is broken is asked
  * for ever fewer, and ever more seldom, until a machine joins.
  */
+import { arrivalSecondsAfter } from '../../api/kinds/nodes/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
-import { type Answer, isAwaited, pauseMs } from './machine-step.ts';
-import type { Match } from './matching.ts';
+import { type Answer, isAwaited, pauseMs, secondsOnItsWay } from './machine-step.ts';
+import { idPrefix, isNameless, type Match } from './matching.ts';
 
 const unsaid = 'is given up: a node came that does not say which machine it is';
 
@@ -18,28 +19,31 @@ export class Tally {
   #failure: string | undefined;
   #retryTime: string | undefined;
   #asked: number;
+  #arrivalSeconds: number | undefined;
 
   constructor(pool: NodePool, nowMs: number) {
-    const { failures = 0, failure, retryTime, asked = 0 } = pool.status;
+    const { failures = 0, failure, retryTime, asked = 0, arrivalSeconds } = pool.status;
     this.#pool = pool;
     this.#nowMs = nowMs;
     this.#failures = failures;
     this.#failure = failure;
     this.#retryTime = retryTime;
     this.#asked = asked;
+    this.#arrivalSeconds = arrivalSeconds;
   }
 
-  count(before: Machine, after: Machine | undefined, answer: Answer | undefined): void {
+  count({ machine: before, node }: Match, after: Machine | undefined, answer: Answer | undefined): void {
     const { id, phase } = before;
     const now = after?.phase;
     if (isAwaited(before) && now === 'Joined') {
       this.#failures = 0;
       this.#failure = undefined;
       this.#retryTime = undefined;
+      if (phase === 'Arriving') this.#noteArrival(before, node);
       this.#say('Normal', 'MachineJoined', `machine ${id} joined as node ${after?.node}`);
     } else if (phase === 'Asked' && answer && !answer.ok) this.#fail('MachineNotFetched', id, answer.message);
     else if (phase === 'Arriving' && now !== 'Arriving')
-      this.#fail('MachineNotArrived', id, after?.message ?? (answer?.ok === false ? answer.message : unsaid));
+      this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unsaid));
     else if (phase === 'Returning' && answer && !answer.ok && now === 'Returning')
       this.#say('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
     else if (now === undefined) this.#say('Normal', 'MachineReturned', `machine ${id} is returned`);
@@ -62,13 +66,29 @@ export class Tally {
     });
   }
 
-  told(): Pick<NodePool['status'], 'failures' | 'failure' | 'retryTime' | 'asked'> {
+  told(): Pick<NodePool['status'], 'failures' | 'failure' | 'retryTime' | 'asked' | 'arrivalSeconds'> {
     return {
+      ...(this.#arrivalSeconds === undefined ? {} : { arrivalSeconds: this.#arrivalSeconds }),
       ...(this.#asked > 0 ? { asked: this.#asked } : {}),
       ...(this.#failures > 0 ? { failures: this.#failures } : {}),
       ...(this.#failure === undefined ? {} : { failure: this.#failure }),
       ...(this.#retryTime === undefined ? {} : { retryTime: this.#retryTime }),
     };
+  }
+
+  /** By the age of its node: this process may see it much later. */
+  #noteArrival(machine: Machine, node: Match['node']): void {
+    const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
+    this.#arrivalSeconds = arrivalSecondsAfter(this.#arrivalSeconds, secondsOnItsWay(machine, joinedMs));
+  }
+
+  /** It speaks against the provider unless one has joined that was asked for after it: they stand in that order. */
+  #miss({ id }: Machine, message: string): void {
+    const machines = this.#pool.status.machines ?? [];
+    const later = machines.slice(machines.findIndex((one) => one.id === id) + 1);
+    const isMadeUpFor = later.some((one) => one.phase === 'Joined' && !isNameless(one, idPrefix(this.#pool)));
+    if (isMadeUpFor) this.#say('Warning', 'MachineNotArrived', `machine ${id} ${message}`);
+    else this.#fail('MachineNotArrived', id, message);
   }
 
   #fail(reason: string, id: string, message: string): void {

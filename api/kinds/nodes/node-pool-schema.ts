@@ -124,6 +124,11 @@ const nodePoolStatusShape = closedObject(
     nodes: withDefault(count('Nodes it has.'), 0),
     ready: withDefault(count('Of these, those that take tasks.'), 0),
     arriving: withDefault(count('Machines that are asked for and have not joined.'), 0),
+    arrivalSeconds: optional(
+      count(
+        'What the slowest of the latest machines took to join. For one that takes much longer, another is fetched.',
+      ),
+    ),
     machines: optional(list(machineShape, 'Its machines.', { mapKeys: ['id'], maxItems: 2000 })),
     asked: optional(count('How many machines were ever asked for: each has a number of its own.')),
     failures: optional(count('Calls in a row that fetched nothing, and machines that did not join.')),

@@ -10,6 +10,7 @@
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/nodes/pool-arrivals.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../api/meta/random.ts';
@@ -68,8 +69,10 @@ const longestPauseSeconds = 300;
 
 interface ElasticPool extends Pool {
   node: Node;
-  /** Machines that are on their way. */
-  coming: number;
+  /** When those were asked for that are on their way. */
+  coming: Set<{ since: number }>;
+  /** As in the status of a NodePool. */
+  arrivalSeconds?: number;
 }
 
 interface Machine {
@@ -132,7 +135,7 @@ class ElasticSimulation {
       wanted: 0,
       leaving: [],
       nodes: [],
-      coming: 0,
+      coming: new Set(),
     }));
   }
 
@@ -163,7 +166,8 @@ class ElasticSimulation {
   }
 
   #lookDue(looked: number): number {
-    return looked + (this.#isNews ? lookSeconds : this.#quietSeconds);
+    const isAwaiting = this.#pools.some(({ coming }) => coming.size > 0);
+    return looked + (this.#isNews || isAwaiting ? lookSeconds : this.#quietSeconds);
   }
 
   #nextMoment(looked: number): number {
@@ -184,21 +188,36 @@ class ElasticSimulation {
     this.#work.decide();
     for (const pool of this.#pools) {
       for (const name of pool.leaving) this.#remove(name, this.#work.seconds);
-      while (membersOf(pool).length + pool.coming < pool.wanted) this.#fetch(pool);
+      for (let lacking = this.#lackingOf(pool); lacking > 0; lacking--) this.#fetch(pool);
     }
+  }
+
+  /** As the controller of pools counts. */
+  #lackingOf(pool: ElasticPool): number {
+    const { coming, wanted, max, nodes, arrivalSeconds } = pool;
+    const awaitedSeconds = [...coming].map(({ since }) => this.#work.seconds - since);
+    const lacking = machinesLacking({
+      missing: wanted - membersOf(pool).length,
+      awaitedSeconds,
+      arrivalSeconds,
+    });
+    return Math.min(lacking, max - nodes.length - coming.size);
   }
 
   #fetch(pool: ElasticPool): void {
     const { arrivalSeconds, lostArrivals = 0 } = this.#options;
-    pool.coming++;
+    const asked = { since: this.#work.seconds };
+    pool.coming.add(asked);
     const takes = arrivalSeconds * (0.75 + this.#random.next() / 2);
     const isLost = this.#random.next() < lostArrivals;
     this.#events.push({
       at: this.#work.seconds + (isLost ? pool.arrivesWithinMs / 1000 : takes),
       act: () => {
-        pool.coming--;
+        pool.coming.delete(asked);
         this.#isNews = true;
-        if (!isLost) this.#join(pool);
+        if (isLost) return;
+        pool.arrivalSeconds = arrivalSecondsAfter(pool.arrivalSeconds, takes);
+        this.#join(pool);
       },
     });
   }
