@@ -1,7 +1,9 @@
 /** What a cluster does with the tasks of a trace, as its watches tell: how long they wait, and what the nodes come to. */
+
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Change } from '../../client/informer.ts';
+import { quantile } from '../../scheduler/sim/quantile.ts';
 
 export interface LiveSummary {
   tasks: number;
@@ -75,12 +77,10 @@ export class LiveMeter {
   summary(speed: number): LiveSummary {
     this.#count();
     const waits = this.#waitsMs.map((ms) => Math.round(ms / 10) / 100).sort((left, right) => left - right);
-    const quantile = (part: number): number =>
-      waits[Math.min(waits.length - 1, Math.floor(part * waits.length))] ?? 0;
     const { now: _now, ...nodes } = this.#nodes;
     return {
       ...{ tasks: this.#tasks, placed: waits.length, endedEarly: this.#endedEarly.size },
-      waitingSeconds: { p50: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
+      waitingSeconds: { p50: quantile(waits, 0.5), p95: quantile(waits, 0.95), max: quantile(waits, 1) },
       nodes,
       machineHours: (this.#machineMs * speed) / 3_600_000,
     };

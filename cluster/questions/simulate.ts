@@ -2,6 +2,7 @@
  * `gantry sim`: nodes and a trace from files, or a checkpoint of the live cluster, through the simulator.
  * Reads, runs, prints; the pure part is `scheduler/sim`.
  */
+
 import { basename } from 'node:path';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -12,6 +13,7 @@ import type { Profile } from '../../scheduler/core/profile.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { samplesAsCsv, samplesAsSvg } from '../../scheduler/sim/chart.ts';
 import { type Compaction, compactCell } from '../../scheduler/sim/compaction.ts';
+import { quantile } from '../../scheduler/sim/quantile.ts';
 import { type SimResult, type SimulationOptions, simulate } from '../../scheduler/sim/simulation.ts';
 import {
   checkpointTask,
@@ -146,10 +148,6 @@ function runningAt(fates: readonly Fate[], at: number): Task[] {
       [...displaced, { from: placedAt, until: endedAt }].some(({ from, until }) => from <= at && at < until),
     )
     .map(({ asked }) => asked.task);
-}
-
-function quantile(sorted: readonly number[], part: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? 0;
 }
 
 function summaryText(summary: Summary): string {

@@ -55,6 +55,8 @@ export interface ElasticResult {
   mostMachines: number;
   /** How often a task had to leave its machine so that it could go. */
   moves: Move[];
+  /** How often one had to as its machine died. */
+  deaths: Move[];
 }
 
 export interface Move {
@@ -101,6 +103,7 @@ class ElasticSimulation {
   readonly #pools: ElasticPool[];
   readonly #machines = new Map<string, Machine>();
   readonly #moves: Move[] = [];
+  readonly #deaths: Move[] = [];
   #machineSeconds = 0;
   #fetched = 0;
   #most = 0;
@@ -162,6 +165,7 @@ class ElasticSimulation {
       fetched: this.#fetched,
       mostMachines: this.#most,
       moves: this.#moves,
+      deaths: this.#deaths,
     };
   }
 
@@ -250,11 +254,14 @@ class ElasticSimulation {
     if (!machine) return;
     const { node, tasks } = machine;
     this.#setNode({ ...node, spec: { ...node.spec, unschedulable: true } });
-    for (const uid of [...tasks]) {
-      const fate = this.#work.fates.get(uid)!;
-      this.#moves.push({ fate, seconds: this.#work.seconds - (fate.placedAt ?? 0) });
-      this.#work.displace(uid);
-    }
+    for (const uid of [...tasks]) this.#moves.push(this.#displace(uid));
+  }
+
+  #displace(uid: string): Move {
+    const fate = this.#work.fates.get(uid)!;
+    const seconds = this.#work.seconds - (fate.placedAt ?? 0);
+    this.#work.displace(uid);
+    return { fate, seconds };
   }
 
   #die(name: string): void {
@@ -262,7 +269,7 @@ class ElasticSimulation {
     if (!machine) return;
     this.#isNews = true;
     this.#remove(name, this.#work.seconds);
-    for (const uid of machine.tasks) this.#work.displace(uid);
+    for (const uid of machine.tasks) this.#deaths.push(this.#displace(uid));
   }
 
   #remove(name: string, at: number): void {

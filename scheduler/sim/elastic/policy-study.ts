@@ -2,6 +2,7 @@
  * All policies on the same loads: what the machines cost beside the least that they could, how long tasks wait, and what
  * the moves cost them. Pure, by seed.
  */
+
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -9,6 +10,7 @@ import { nodeFacts } from '../../core/cell/node-facts.ts';
 import { Profile } from '../../core/profile.ts';
 import type { CellFork } from '../../scaling/cell-fork.ts';
 import { PoolScaler } from '../../scaling/pool-scaler.ts';
+import { quantile } from '../quantile.ts';
 import type { SimTask } from '../trace.ts';
 import type { Fate } from '../work.ts';
 import { type ElasticOptions, type ElasticResult, simulateElastic } from './elastic-simulation.ts';
@@ -26,6 +28,7 @@ export interface PolicyRow {
   /** Tasks that had to leave their machine: those of services go on elsewhere, those of batch work begin anew. */
   moved: number;
   ended: number;
+  /** Of batch work that was ended, or whose machine died. */
   lostCpuHours: number;
   fetched: number;
 }
@@ -117,21 +120,20 @@ function withoutBatchJob({ task, ...one }: SimTask): SimTask {
 
 function rowOf(
   policy: string,
-  { fates, machineSeconds, moves, fetched }: ElasticResult,
+  { fates, machineSeconds, moves, deaths, fetched }: ElasticResult,
   { least, untilSeconds }: { least: number; untilSeconds: number },
 ): PolicyRow {
   const waits = fates.map((fate) => (firstPlacedAt(fate) ?? untilSeconds) - fate.arrival);
   waits.sort((left, right) => left - right);
-  const quantile = (part: number): number => waits[Math.floor(part * waits.length)] ?? 0;
   const ended = moves.filter(({ fate }) => !isService(fate.asked.task));
-  const lost = ended.map(
+  const lost = [...ended, ...deaths.filter(({ fate }) => !isService(fate.asked.task))].map(
     ({ fate, seconds }) => ((taskRequests(fate.asked.task.spec)['cpu'] ?? 0) / 1000) * seconds,
   );
   return {
     policy,
     machineHours: machineSeconds / 3600,
     above: least > 0 ? machineSeconds / least - 1 : 0,
-    waitingSeconds: { p50: quantile(0.5), p95: quantile(0.95) },
+    waitingSeconds: { p50: quantile(waits, 0.5), p95: quantile(waits, 0.95) },
     moved: moves.length - ended.length,
     ended: ended.length,
     lostCpuHours: lost.reduce((sum, one) => sum + one, 0) / 3600,

@@ -42,6 +42,28 @@ describe('a study of policies', () => {
     for (const { waitingSeconds } of rows) expect(waitingSeconds.p95).toBeLessThanOrEqual(90 + 30);
   });
 
+  it('counts the work that dies with its machine, and has others fetched for those that never come', () => {
+    const trace = parseTrace(
+      'arrival,cpu,memory,duration,count\n0,16,1Gi,7200,1\n600,16,1Gi,7200,59',
+      'trace.csv',
+    ).map(({ task, ...one }) => ({
+      ...one,
+      task: { ...task, spec: { ...task.spec, priority: 100_000, restartPolicy: 'Never' as const } },
+    }));
+    const failing = { lostArrivals: 0.1, lifeSeconds: 4 * 3600, untilSeconds: 1200 };
+    const [row] = studyPolicies(trace, {
+      load: 'failing',
+      pools,
+      arrivalSeconds: 90,
+      seed: 1,
+      ...failing,
+    }).rows;
+    expect(row).toMatchObject({ ended: 0, moved: 0 });
+    expect(row?.lostCpuHours).toBeGreaterThan(0);
+    expect(row?.waitingSeconds.p95).toBeGreaterThan(120);
+    expect(row?.waitingSeconds.p95).toBeLessThan(usualPool.arrivesWithinMs / 1000);
+  });
+
   it('reckons the least there can be from the scarcest resource, in whole machines of one kind', () => {
     const trace = parseTrace(
       'arrival,cpu,memory,duration,count\n0,4,1Gi,3600,5\n0,1,64Gi,1800,1',
