@@ -54,9 +54,10 @@ async function measuredNode(k: Kubectl, name: string): Promise<string> {
 
 export const gets: Row[] = [
   {
-    verb: 'top pod',
+    // One row: a look at all nodes, while another row sets one up, would be kept as what that one uses.
+    verb: 'top pod, top node',
     act: async (k) => {
-      const node = await measuredNode(k, 'top-pod');
+      const node = await measuredNode(k, 'top');
       const containers = [{ name: 'main', image: 'busybox' }];
       await k.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'used' }, spec: { containers } });
       const target = { apiVersion: 'v1', kind: 'Node', name: node };
@@ -65,12 +66,6 @@ export const gets: Row[] = [
       await k.run(`create --raw ${path} -f`, await k.file('binding', binding));
       await k.says(/^used +100m +32Mi/m, 'top pod');
       await k.says(/^used +main +100m +32Mi/m, 'top pod used --containers');
-    },
-  },
-  {
-    verb: 'top node',
-    act: async (k) => {
-      const node = await measuredNode(k, 'top');
       await k.says(new RegExp(`^${node} +250m +25% +64Mi +50%`, 'm'), 'top node', node);
       await k.says(new RegExp(`^${node} `, 'm'), 'top node --sort-by=cpu');
     },
