@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { setAuthoritiesAside } from './test/kit/extra-authorities.ts';
+import { LongestFirst } from './test/kit/longest-first.ts';
 
 setAuthoritiesAside();
 
@@ -17,6 +18,7 @@ const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
  */
 export default defineConfig({
   test: {
+    sequence: { sequencer: LongestFirst },
     projects: [
       {
         test: {
@@ -24,6 +26,8 @@ export default defineConfig({
           include: ['test/**/*.test.ts'],
           exclude: ['test/e2e/**', '**/node_modules/**'],
           ...limits,
+          // Files share a process: loading the modules anew for each takes half as long as the tests themselves.
+          isolate: false,
           // Vitest itself would leave one core idle: half of a machine with two.
           maxWorkers: availableParallelism(),
           sequence: { groupOrder: 0 },
