@@ -6,20 +6,24 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Browser, chromium } from 'playwright-core';
+import { type Browser, chromium, type Page } from 'playwright-core';
 import { Job, Task } from '../api/kinds/resources.ts';
 import { sleep, systemClock } from '../api/meta/clock.ts';
 import type { HttpClient } from '../client/http-client.ts';
 import { type LocalCluster, onLocalCluster, partsOf } from './kit/local-cluster.ts';
-import { cpuSeconds } from './kit/process-usage.ts';
+import { cpuSeconds, exactCpuSeconds } from './kit/process-usage.ts';
 import { percentile, type Table } from './kit/table.ts';
 
 const nodes = 1000;
 const jobs = 100;
 const tasksPerJob = 100;
 const loads = 7;
-const viewers = 5;
-const watchedMs = 30_000;
+/** The browser is done with starting by then. */
+const settlingMs = 7000;
+/** Every question is asked once in this time at least. */
+const watchedMs = 60_000;
+const changeMs = 5000;
+const repeats = 15;
 
 /** What each has when it is filled, as a condition in the browser. */
 const pages = {
@@ -57,48 +61,39 @@ async function measure({ client, env, home }: LocalCluster): Promise<Table> {
   const browser = await chromium.connect(browserServer.wsEndpoint());
   try {
     const address = await addressOf(server);
-    const cpu = {
-      cluster: () => cpuSeconds(apiServerPid) + cpuSeconds(server.pid),
-      browser: () => cpuOfTree(browserServer.process().pid ?? 0),
+    const watched = {
+      client,
+      browser,
+      apiServerPid,
+      serverPid: server.pid,
+      browserPid: browserServer.process().pid,
     };
-    const idle = await spentDuring(cpu);
     const rows = [];
-    for (const [name, { path, isFilled }] of Object.entries(pages)) {
+    for (const [name, page] of Object.entries(pages)) {
       const found: { ms: number; bytes: number }[] = [];
-      for (let load = 0; load < loads; load++)
-        found.push(await loadPage(browser, { address, path, isFilled }));
-      const open = await Promise.all(
-        Array.from({ length: viewers }, () => loadPage(browser, { address, path, isFilled }, false)),
-      );
-      const spent = await spentDuring(cpu);
-      for (const { close } of open) await close();
+      for (let load = 0; load < loads; load++) found.push(await loadPage(browser, { address, ...page }));
+      const cost = await costOfViewer(watched, { address, ...page });
+      const median = (of: 'ms' | 'bytes'): number =>
+        percentile(
+          found.map((one) => one[of]),
+          0.5,
+        );
       rows.push([
-        name,
-        percentile(
-          found.map(({ ms }) => ms / 1000),
-          0.5,
-        ),
-        percentile(
-          found.map(({ bytes }) => bytes / 1024),
-          0.5,
-        ),
-        percentOf((spent.cluster - idle.cluster) / viewers),
-        percentOf((spent.browser - idle.browser) / viewers),
+        ...[name, median('ms') / 1000, median('bytes') / 1024],
+        ...[cost.server, cost.apiServer, cost.server + cost.apiServer, cost.browser].map(percentOf),
       ]);
     }
     return {
       title: `The dashboard at ${nodes} nodes and ${jobs * tasksPerJob} tasks`,
       columns: [
-        'page',
-        `s until it is filled, p50 of ${loads}`,
-        'KiB sent for it',
-        '% of a core per viewer: server',
-        'browser',
+        ...['page', `s until it is filled, p50 of ${loads}`, 'KiB sent for it'],
+        ...['% of a core for a viewer: dashboard', 'API server', 'both', 'browser'],
       ],
       rows,
       notes: [
         'Each load is in a browser profile that has seen one page before. Goals: ≤ 1 s, ≤ 1 % of a core.',
-        `Server: the dashboard's own process and the API server, with ${viewers} viewers for half a minute, less what they take without any.`,
+        'One viewer for a minute, who shares no answer with others, while the job that it looks at is scaled every five seconds.',
+        `The API server does much else: its share is what each of the viewer's questions takes it when asked again (p50 of ${repeats}), summed up.`,
       ],
     };
   } finally {
@@ -138,36 +133,87 @@ interface Wanted {
   isFilled: string;
 }
 
-async function loadPage(browser: Browser, { address, path, isFilled }: Wanted, closes = true) {
-  // Conditions are texts, which the pages themselves would not evaluate.
-  const context = await browser.newContext({ bypassCSP: true });
-  const page = await context.newPage();
-  // The key is known from then on, as it is to who goes from page to page.
+/** Conditions are texts, which the pages themselves would not evaluate. The key is known, as to who goes from page to page. */
+async function blankPage(browser: Browser, address: string): Promise<Page> {
+  const page = await browser.newPage({ bypassCSP: true });
   await page.goto(address);
   await page.goto('about:blank');
-  const session = await context.newCDPSession(page);
+  return page;
+}
+
+async function fill(page: Page, { address, path, isFilled }: Wanted): Promise<void> {
+  await page.goto(`${new URL(address).origin}/#/${path}`, { waitUntil: 'commit' });
+  await page.waitForFunction(isFilled, undefined, { polling: 'raf' });
+}
+
+async function loadPage(browser: Browser, wanted: Wanted): Promise<{ ms: number; bytes: number }> {
+  const page = await blankPage(browser, wanted.address);
+  const session = await page.context().newCDPSession(page);
   await session.send('Network.enable');
   let bytes = 0;
   session.on('Network.loadingFinished', ({ encodedDataLength }) => {
     bytes += encodedDataLength;
   });
   const startMs = performance.now();
-  await page.goto(`${new URL(address).origin}/#/${path}`, { waitUntil: 'commit' });
-  await page.waitForFunction(isFilled, undefined, { polling: 'raf' });
+  await fill(page, wanted);
   const ms = performance.now() - startMs;
-  const close = () => context.close();
-  if (closes) await close();
-  return { ms, bytes, close };
+  await page.close();
+  return { ms, bytes };
 }
 
-type CpuOf = Record<'cluster' | 'browser', () => number>;
+interface Watched extends Record<'apiServerPid' | 'serverPid' | 'browserPid', number | undefined> {
+  client: HttpClient;
+  browser: Browser;
+}
 
-/** Seconds of processor time, per second. */
-async function spentDuring(cpu: CpuOf): Promise<Record<keyof CpuOf, number>> {
-  const before = { cluster: cpu.cluster(), browser: cpu.browser() };
-  await sleep(systemClock, watchedMs);
-  const share = (of: keyof CpuOf): number => ((cpu[of]() - before[of]) * 1000) / watchedMs;
-  return { cluster: share('cluster'), browser: share('browser') };
+/** Shares of a core, while the page is open. */
+async function costOfViewer(
+  watched: Watched,
+  wanted: Wanted,
+): Promise<Record<'server' | 'apiServer' | 'browser', number>> {
+  const { client, browser, serverPid, browserPid = 0 } = watched;
+  const page = await blankPage(browser, wanted.address);
+  await fill(page, wanted);
+  await sleep(systemClock, settlingMs);
+  const questions: string[] = [];
+  page.on('request', (request) => questions.push(request.url()));
+  const before = { server: cpuSeconds(serverPid), browser: cpuOfTree(browserPid), ms: performance.now() };
+  for (let change = 1; change <= watchedMs / changeMs; change++) {
+    const body = { spec: { replicas: tasksPerJob + (change % 2) } };
+    await client.patch(Job, { namespace: 'default', name: 'many-1' }, { type: 'merge', body });
+    await sleep(systemClock, changeMs);
+  }
+  const seconds = (performance.now() - before.ms) / 1000;
+  const server = (cpuSeconds(serverPid) - before.server) / seconds;
+  const inBrowser = (cpuOfTree(browserPid) - before.browser) / seconds;
+  await page.close();
+  let apiServer = 0;
+  for (const question of new Set(questions)) {
+    const times = questions.filter((one) => one === question).length;
+    apiServer += (times * (await secondsToAnswer(watched.apiServerPid, question, wanted))) / seconds;
+  }
+  return { server, apiServer, browser: inBrowser };
+}
+
+/** Processor time of the API server for one question of a page. */
+async function secondsToAnswer(
+  pid: number | undefined,
+  question: string,
+  { address }: Wanted,
+): Promise<number> {
+  const headers = {
+    authorization: `Bearer ${new URLSearchParams(new URL(address).hash.slice(1)).get('key')}`,
+  };
+  const spent: number[] = [];
+  for (let time = 0; time < repeats; time++) {
+    const before = exactCpuSeconds(pid);
+    const answer = await fetch(question, { headers });
+    if (!answer.ok) throw new Error(`${question}: ${await answer.text()}`);
+    await answer.arrayBuffer();
+    await sleep(systemClock, 20);
+    spent.push(exactCpuSeconds(pid) - before);
+  }
+  return percentile(spent, 0.5);
 }
 
 function percentOf(share: number): string {

@@ -8,7 +8,10 @@ export function Events({ path, uid }: { path: string; uid: string | undefined })
   const events = usePolledList<Event>(
     path,
     { fieldSelector: `involvedObject.uid=${uid}` },
-    { properties: ['type', 'reason', 'message', 'lastTimestamp', 'eventTime', 'creationTimestamp'] },
+    {
+      everyMs: 10_000,
+      properties: ['type', 'reason', 'message', 'lastTimestamp', 'eventTime', 'creationTimestamp'],
+    },
   );
   return (
     <>

@@ -15,13 +15,8 @@ export function JobPage({ namespace, name }: { namespace: string; name: string }
   const path = `/apis/gantry.dev/v1/namespaces/${namespace}`;
   const labelSelector = `gantry.dev/job=${name}`;
   const job = usePolled<Job>(`${path}/jobs/${name}`);
-  const unplaced = usePolledList<Task>(
-    `${path}/tasks`,
-    { labelSelector, fieldSelector: 'status.phase=Pending,spec.nodeName=', limit: '1' },
-    { properties: [] },
-  );
   const isQueued = conditionOf(job.data?.status.conditions, 'Admitted')?.status === 'False';
-  const question = isQueued ? `job/${name}` : unplaced.data?.items[0]?.metadata.name;
+  const hasPending = (job.data?.status.pending ?? 0) > 0;
   return (
     <>
       <h1>
@@ -43,13 +38,30 @@ export function JobPage({ namespace, name }: { namespace: string; name: string }
           without={pointlessFor(job.data)}
         />
       )}
-      {question !== undefined && <Why key={question} path={`/why/${namespace}/${question}`} />}
+      {isQueued && <Why path={`/why/${namespace}/job/${name}`} />}
+      {!isQueued && hasPending && <WhyUnplaced {...{ namespace, labelSelector }} path={`${path}/tasks`} />}
       <Past of="job" namespace={namespace} name={name} target={`job/${name}`}>
         <Tasks path={`${path}/tasks`} labelSelector={labelSelector} />
       </Past>
       {job.data && <Events path={`/api/v1/namespaces/${namespace}/events`} uid={job.data.metadata.uid} />}
     </>
   );
+}
+
+/** Of the first task that has no node, if there is one. */
+function WhyUnplaced({
+  path,
+  namespace,
+  labelSelector,
+}: Record<'path' | 'namespace' | 'labelSelector', string>) {
+  const fieldSelector = 'status.phase=Pending,spec.nodeName=';
+  const unplaced = usePolledList<Task>(
+    path,
+    { labelSelector, fieldSelector, limit: '1' },
+    { properties: [] },
+  );
+  const name = unplaced.data?.items[0]?.metadata.name;
+  return name === undefined ? null : <Why key={name} path={`/why/${namespace}/${name}`} />;
 }
 
 /** Only services have a number of tasks, and only updates that wait after their canaries are promoted. */

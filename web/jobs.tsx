@@ -11,8 +11,9 @@ import { Listed, Table } from './parts.tsx';
 import { type Polled, usePolledList } from './polled.ts';
 import { Waiting } from './waiting.tsx';
 
-/** Five lists of a whole cluster are asked for less often than one object. */
+/** Lists of a whole cluster are asked for less often than one object, and of what makes jobs less often than of jobs. */
 const everyMs = 5000;
+const seldomMs = 15_000;
 
 /** What the rows show. */
 const jobs = {
@@ -22,12 +23,12 @@ const jobs = {
     ...['status', 'phase', 'nodes', 'readyReplicas', 'succeeded', 'running', 'pending', 'unknown'],
   ],
 };
-const workflows = { everyMs, properties: ['spec', 'steps', 'after', 'status', 'phase'] };
+const workflows = { everyMs: seldomMs, properties: ['spec', 'steps', 'after', 'status', 'phase'] };
 const cronJobs = {
-  everyMs,
+  everyMs: seldomMs,
   properties: ['spec', 'schedule', 'timeZone', 'suspend', 'status', 'nextScheduleTime', 'active'],
 };
-const frameworks = { everyMs, properties: ['spec', 'roles', 'status', 'tasks', 'connected'] };
+const frameworks = { everyMs: seldomMs, properties: ['spec', 'roles', 'status', 'tasks', 'connected'] };
 
 export function Jobs() {
   const [wanted, setWanted] = useState('');

@@ -17,7 +17,7 @@ export interface PollOptions {
   everyMs?: number;
 }
 
-export function usePolled<T>(path: string, { everyMs = 2000 }: PollOptions = {}): Polled<T> {
+export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {}): Polled<T> {
   const [state, setState] = useState<Polled<T> & { path?: string }>({});
   useEffect(() => {
     let timer: Timer | undefined;

@@ -15,6 +15,7 @@ import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
+import { selected } from '../watch/selected.ts';
 import { parseSelection, type Selection, selects, selectsAll } from '../watch/selection.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { asReadError } from './get.ts';
@@ -99,8 +100,13 @@ function cachePage(call: Call, { selection, limit, after }: PageRequest): Page {
   const { cache } = call.backend;
   const objects: CachedObject[] = [];
   const all = selectsAll(selection);
+  const ofKind = cache.kind(call.served.kind);
+  const candidates =
+    all || after !== ''
+      ? ofKind.list({ namespace: selection.namespace, after })
+      : selected(ofKind, selection);
   let remaining = 0;
-  for (const object of cache.kind(call.served.kind).list({ namespace: selection.namespace, after })) {
+  for (const object of candidates) {
     if (objects.length >= limit) {
       remaining++;
       if (!all) break;

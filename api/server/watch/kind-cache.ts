@@ -40,6 +40,7 @@ export class KindCache {
   readonly #listeners = new Set<KindListener>();
   /** What was said of the objects since the last change. */
   #facts: Map<Reader<unknown>, unknown> | undefined;
+  #changes = 0;
   /** Events at or before it may be missing from the ring. */
   oldestRevision: Revision;
 
@@ -49,6 +50,18 @@ export class KindCache {
 
   get size(): number {
     return this.#objects.size;
+  }
+
+  /** How many there have been: a mark for `keysChangedAfter`. */
+  get changes(): number {
+    return this.#changes;
+  }
+
+  /** Undefined when the ring does not have them all, or looking at every object is less work. */
+  keysChangedAfter(changes: number): string[] | undefined {
+    const count = this.#changes - changes;
+    if (count > Math.min(this.size, this.#ring.length - this.#ringStart)) return undefined;
+    return this.#ring.slice(this.#ring.length - count).map(({ object }) => object.key);
   }
 
   get(key: string): CachedObject | undefined {
@@ -139,11 +152,14 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
+    // One that the ring does not have.
+    this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }
 
   #publish(event: KindEvent): void {
     this.#facts = undefined;
+    this.#changes++;
     this.#ring.push(event);
     this.#ringBytes += event.object.bytes.length;
     while (this.#ring.length - this.#ringStart > ringEvents || this.#ringBytes > ringBytes)
