@@ -68,11 +68,14 @@ async function measure({ client, env, home }: LocalCluster): Promise<Table> {
       serverPid: server.pid,
       browserPid: browserServer.process().pid,
     };
+    // Before the many loads, whose garbage would be counted.
+    const costs = [];
+    for (const page of Object.values(pages)) costs.push(await costOfViewer(watched, { address, ...page }));
     const rows = [];
-    for (const [name, page] of Object.entries(pages)) {
+    for (const [at, [name, page]] of Object.entries(pages).entries()) {
       const found: { ms: number; bytes: number }[] = [];
       for (let load = 0; load < loads; load++) found.push(await loadPage(browser, { address, ...page }));
-      const cost = await costOfViewer(watched, { address, ...page });
+      const cost = costs[at]!;
       const median = (of: 'ms' | 'bytes'): number =>
         percentile(
           found.map((one) => one[of]),

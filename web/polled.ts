@@ -17,18 +17,25 @@ export interface PollOptions {
   everyMs?: number;
 }
 
+/** A long answer is asked for less often: making it costs the cluster as much as it is long. */
+const mostCharactersPerMs = 10;
+const longestPauseMs = 60_000;
+
 export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {}): Polled<T> {
   const [state, setState] = useState<Polled<T> & { path?: string }>({});
   useEffect(() => {
     let timer: Timer | undefined;
     let isOver = false;
     let tag: string | null = null;
-    // The answer may be one that was given to another viewer, but for the first.
-    const again = { 'cache-control': `max-age=${Math.floor(everyMs / 1000) - 1}` };
+    let pauseMs = everyMs;
     const answer = async (): Promise<Polled<T>> => {
+      // It may be one that was given to another viewer, but for the first.
+      const again = { 'cache-control': `max-age=${Math.floor(pauseMs / 1000) - 1}` };
       const given = await ask(path, tag === null ? {} : { headers: { ...again, 'if-none-match': tag } });
       if (given.status === 304) return {};
-      const data = (await given.json()) as T;
+      const text = await given.text();
+      const data = JSON.parse(text) as T;
+      pauseMs = Math.min(longestPauseMs, Math.max(everyMs, text.length / mostCharactersPerMs));
       tag = given.headers.get('etag');
       return { data };
     };
@@ -42,7 +49,7 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
           return next.data || known.error !== next.error ? { data: known.data, ...next, path } : before;
         });
       }
-      timer = systemClock.after(everyMs, turn);
+      timer = systemClock.after(pauseMs, turn);
     };
     void turn();
     return () => {

@@ -15,8 +15,7 @@ import { placeLabels } from './node-places.ts';
 
 /** Of more, each is a square of a map. */
 const mostTiles = 60;
-/** The API server has some megabytes to say of a thousand. */
-const everyMs = 15_000;
+const everyMs = 10_000;
 const properties = [
   ...['labels', ...Object.values(placeLabels), 'spec', 'unschedulable'],
   ...['status', 'conditions', 'type', 'allocatable', 'cpu', 'memory'],
