@@ -1,5 +1,5 @@
 /**
- * What the ways in cost: requests by way of an Ingress and of a Gateway beside a HAProxy that somebody configured by hand for this one service, and
+ * What the ways in cost: requests by way of an Ingress and of a Gateway beside HAProxy as somebody configures it by hand for this one service, and
  * beside the service itself, in turns on one local cluster; and how soon a change acts among 5,000 Ingresses. Wants `wrk`.
  */
 import { execa } from 'execa';
@@ -13,8 +13,8 @@ import { percentile, type Table } from './kit/table.ts';
 
 const namespace = 'default';
 const host = 'bench.example';
-const rounds = 9;
-const roundSeconds = 4;
+const rounds = 15;
+const roundSeconds = 2;
 const connections = 64;
 const ingresses = 5_000;
 const changes = 20;
@@ -23,14 +23,38 @@ const patienceMs = 120_000;
 
 const origin = { name: 'origin', port: 8081 };
 const bare = { name: 'bare', port: 8082 };
+const alike = { name: 'alike', port: 8083 };
+/** As the proxies of a Gateway are: in a network of its own, behind the address of a load balancer. */
+const balanced = { name: 'balanced', port: 8084, hostNetwork: false };
+
+/** What docs/networking.md promises of every request, in the words of HAProxy's manual. */
+const sameWork = `http-request set-header X-Forwarded-For %[src]
+  http-request set-header X-Real-IP %[src]
+  http-request set-header X-Forwarded-Host %[req.hdr(host)]
+  http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
+  http-request del-header Forwarded
+  http-request del-header Proxy
+  http-request normalize-uri percent-decode-unreserved
+  http-request normalize-uri path-merge-slashes
+  http-request normalize-uri path-strip-dot
+  http-request normalize-uri path-strip-dotdot full
+  http-request return status 404 unless { req.hdr(host),host_only -i ${host} } { path_beg / }
+  http-request disable-l7-retry unless { method GET HEAD OPTIONS }
+  retry-on conn-failure empty-response
+  `;
+
+const passing = 'HAProxy by hand, which only passes on';
+const sameByHand = 'HAProxy by hand, which does the same';
 
 export async function run(): Promise<Table[]> {
   return onLocalCluster(async ({ client }) => {
     const at = await startServers(client);
     const targets = {
       'the service itself': `http://${at.origin}:${origin.port}/`,
-      'a HAProxy configured by hand': `http://${at.proxy}:${bare.port}/`,
+      [passing]: `http://${at.proxy}:${bare.port}/`,
+      [sameByHand]: `http://${at.proxy}:${alike.port}/`,
       'an Ingress': `http://${at.proxy}/`,
+      'the same by hand, behind a load balancer': `http://${at.balanced}/`,
       'a Gateway': `http://${at.gateway}/`,
       'a Gateway, parted by weight': `http://${at.gateway}/parted`,
     };
@@ -41,8 +65,10 @@ export async function run(): Promise<Table[]> {
   });
 }
 
-/** Both proxies on one node, the service on another. */
-async function startServers(client: HttpClient): Promise<{ origin: string; proxy: string; gateway: string }> {
+/** Proxies on one node, the service on another. */
+async function startServers(
+  client: HttpClient,
+): Promise<Record<'origin' | 'proxy' | 'balanced' | 'gateway', string>> {
   const { items } = await client.list(Node);
   const [first, second] = items.map(({ metadata, status }) => ({
     name: metadata.name,
@@ -54,13 +80,34 @@ async function startServers(client: HttpClient): Promise<{ origin: string; proxy
     { ...origin, node: second.name },
     'http-request return status 200 content-type text/plain string ok',
   );
-  await startHaproxy(client, { ...bare, node: first.name }, `server origin ${second.address}:${origin.port}`);
+  const server = `server origin ${second.address}:${origin.port}`;
+  await startHaproxy(client, { ...bare, node: first.name }, server);
+  for (const proxy of [alike, balanced])
+    await startHaproxy(client, { ...proxy, node: first.name }, sameWork + server);
   await client.create(Service, {
     metadata: { namespace, name: origin.name },
     spec: { selector: { app: origin.name }, ports: [{ port: 80, targetPort: origin.port }] },
   });
   await client.create(Ingress, ingressFor('bench', host));
-  return { origin: second.address, proxy: first.address, gateway: await startGateway(client) };
+  const [ofBalancer, gateway] = [await startBalancer(client), await startGateway(client)];
+  return { origin: second.address, proxy: first.address, balanced: ofBalancer, gateway };
+}
+
+/** Its address. */
+async function startBalancer(client: HttpClient): Promise<string> {
+  const metadata = { namespace, name: balanced.name };
+  const ports = [{ port: 80, targetPort: balanced.port }];
+  const spec = { selector: { app: balanced.name }, ports };
+  await client.create(Service, {
+    metadata,
+    spec: { ...spec, type: 'LoadBalancer', externalTrafficPolicy: 'Local' },
+  });
+  let address: string | undefined;
+  await until('the load balancer has its address', async () => {
+    address = (await client.get(Service, metadata)).status.loadBalancer?.ingress?.[0]?.ip;
+    return address !== undefined;
+  });
+  return address!;
 }
 
 /** Its address. */
@@ -94,12 +141,15 @@ interface Proxy {
   name: string;
   port: number;
   node: string;
+  hostNetwork?: boolean;
 }
 
 /** With the access log that the way in has, too. */
-async function startHaproxy(client: HttpClient, { name, port, node }: Proxy, line: string): Promise<void> {
+async function startHaproxy(client: HttpClient, proxy: Proxy, line: string): Promise<void> {
+  const { name, port, node, hostNetwork = true } = proxy;
   const text = `global
   log stdout format raw local0 info
+  expose-experimental-directives
 defaults
   mode http
   log global
@@ -122,6 +172,7 @@ listen ${name}
   const template = {
     metadata: { labels: { app: name } },
     spec: {
+      hostNetwork,
       nodeSelector: { 'kubernetes.io/hostname': node },
       containers: [container],
       volumes: [{ name: 'settings', configMap: { name } }],
@@ -193,16 +244,17 @@ async function load(url: string): Promise<Load> {
 }
 
 function loadTable(loads: ReadonlyMap<string, Load[]>): Table {
-  const [, byHand = []] = [...loads.values()];
   const median = (values: number[]): number => percentile(values, 0.5);
   return {
     title: `Requests over ${connections} connections, ${rounds} rounds of ${roundSeconds} s in turns`,
-    columns: ['by way of', 'requests/s', 'p99, ms', 'beside HAProxy by hand'],
+    columns: ['by way of', 'requests/s', 'p99, ms', 'beside who passes on', 'beside who does the same'],
     rows: [...loads].map(([name, all]) => [
       name,
       median(all.map(({ perSecond }) => perSecond)),
       median(all.map(({ p99Ms }) => p99Ms)),
-      median(all.map(({ perSecond }, round) => perSecond / (byHand[round]?.perSecond ?? 1))),
+      ...[passing, sameByHand].map((other) =>
+        median(all.map(({ perSecond }, round) => perSecond / (loads.get(other)?.[round]?.perSecond ?? 1))),
+      ),
     ]),
     notes: ['medians; the generator, the proxies and the service share the machine'],
   };
