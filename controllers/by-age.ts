@@ -2,6 +2,10 @@
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 
 export function byAge(left: KubeObject, right: KubeObject): number {
-  const place = (object: KubeObject): string => `${object.metadata.creationTimestamp ?? ''} ${keyOf(object)}`;
-  return place(left) < place(right) ? -1 : 1;
+  const { creationTimestamp: one = '' } = left.metadata;
+  const { creationTimestamp: other = '' } = right.metadata;
+  if (one !== other) return one < other ? -1 : 1;
+  const isOfOneNamespace = left.metadata.namespace === right.metadata.namespace;
+  // Thousands are sorted for each change, and keys are texts that have to be made.
+  return (isOfOneNamespace ? left.metadata.name < right.metadata.name : keyOf(left) < keyOf(right)) ? -1 : 1;
 }

@@ -15,7 +15,7 @@ import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../.
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { backendOf } from './backend.ts';
+import { backendOf, type FoundBackend } from './backend.ts';
 import { certificateIn, namesOf } from './certificate.ts';
 import type { Plan } from './plans.ts';
 import { asPrefix, canonicalPath } from './request-path.ts';
@@ -106,14 +106,17 @@ class Draft implements Decision {
   readonly #claims = new Map<string, Ingress>();
   /** Hosts that have a certificate. */
   readonly #certified = new Set<string>();
+  /** By service and port: many rules lead to one. */
+  readonly #found = new Map<string, FoundBackend>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
   addRules(ingress: Ingress): void {
-    this.problems.set(keyOf(ingress), []);
-    this.summaries.set(keyOf(ingress), emptySummary());
+    const key = keyOf(ingress);
+    this.problems.set(key, []);
+    this.summaries.set(key, emptySummary());
     for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
       if (site === undefined) continue;
@@ -253,7 +256,10 @@ class Draft implements Decision {
       return unavailable;
     }
     const key = `${ingress.metadata.namespace}/${wanted.name}`;
-    const found = backendOf(this.#world.service(key), wanted, () => this.#world.slices(key));
+    const place = `${key} ${wanted.port?.name} ${wanted.port?.number}`;
+    const found =
+      this.#found.get(place) ?? backendOf(this.#world.service(key), wanted, () => this.#world.slices(key));
+    this.#found.set(place, found);
     const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
     this.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
     if (found.problem)

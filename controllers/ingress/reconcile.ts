@@ -1,6 +1,6 @@
 /**
  * The ingress controller: starts the proxies when the first Ingress of one of our classes appears, writes into the status of each
- * where it is served, and says in events what is wrong with it. What is served, each proxy finds out by itself (proxy/).
+ * where it is served, and says in an annotation and in events what is wrong with it. What is served, each proxy finds out by itself (proxy/).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
@@ -95,7 +95,9 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
   const loadBalancer = { ingress: addresses.map((ip) => ({ ip })) };
   const refused = new Map<Ingress, Problem>();
   for (const ingress of ingresses) {
-    const annotations = changedAnnotations(ingress, summaries.get(keyOf(ingress)) ?? emptySummary());
+    const key = keyOf(ingress);
+    const summary = { ...(summaries.get(key) ?? emptySummary()), problems: problems.get(key) };
+    const annotations = changedAnnotations(ingress, summary);
     const isThere = isDeepStrictEqual(ingress.status?.loadBalancer ?? { ingress: [] }, loadBalancer);
     if (isThere && Object.keys(annotations).length === 0) continue;
     const body = { metadata: { annotations }, status: { loadBalancer } };

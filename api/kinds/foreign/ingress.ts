@@ -5,7 +5,7 @@ import { dnsSubdomainError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
 import { names } from '../names.ts';
-import { backendsCell, certificateCell } from '../services/way-in-columns.ts';
+import { backendsCell, certificateCell, problemsCell } from '../services/way-in-columns.ts';
 import { certificateStatusAnnotation } from './certificate-names.ts';
 import { ingressClassAnnotation } from './ingress-names.ts';
 import { messageKind, shown } from './message-kind.ts';
@@ -56,6 +56,7 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
         certificateCell(ingress),
     ],
     ['Backends', 'How many of its services have a ready task.', backendsCell],
+    ['Problems', 'What is wrong with it; `describe` says more.', problemsCell],
   ],
   validate: ({ spec = {} }) => [
     ...(spec.defaultBackend || spec.rules?.length

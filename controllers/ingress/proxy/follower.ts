@@ -5,9 +5,11 @@ import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts'
 import { type Clock, sleep } from '../../../api/meta/clock.ts';
 import type { Logger } from '../../../api/meta/logger.ts';
 import { Loop } from '../../../api/meta/loop.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
-import { Informer } from '../../../client/informer.ts';
+import { type Change, Informer } from '../../../client/informer.ts';
 import type { Routes } from '../routes.ts';
+import { isOnlyReport } from '../summary.ts';
 import type { Driver } from './driver.ts';
 import { FollowedSecrets } from './followed-secrets.ts';
 
@@ -20,7 +22,7 @@ export interface Backends {
 
 /** An informer, of whatever kind. */
 interface Informed {
-  onChange(handler: () => void): unknown;
+  onChange(handler: (change: Change<KubeObject>) => void): unknown;
   start(): void;
   whenSynced(): Promise<unknown>;
   stop(): Promise<unknown>;
@@ -85,7 +87,7 @@ export class Follower {
       clock,
       logger,
     });
-    for (const informer of this.#informers) informer.onChange(wake);
+    for (const informer of this.#informers) informer.onChange((change) => isOnlyReport(change) || wake());
   }
 
   /** Resolves when what is there is known; the first routes follow at once. */

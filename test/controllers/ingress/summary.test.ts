@@ -1,10 +1,15 @@
 /** What `get` shows of Ingresses and Gateways. */
 import { expect, it } from 'vitest';
-import { backendsCell, certificateCell } from '../../../api/kinds/services/way-in-columns.ts';
+import { backendsCell, certificateCell, problemsCell } from '../../../api/kinds/services/way-in-columns.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
-import { changedAnnotations, emptySummary, type Summary } from '../../../controllers/ingress/summary.ts';
+import {
+  changedAnnotations,
+  emptySummary,
+  isOnlyReport,
+  type Summary,
+} from '../../../controllers/ingress/summary.ts';
 import { gateway, httpRoute, https, parent, ref, worldOf } from '../gateway/objects.ts';
 import { ingress, secretFor, service, slice, world } from './objects.ts';
 
@@ -50,4 +55,36 @@ it('a Gateway shows the same of the routes that it serves', () => {
 it('the end of a certificate goes with it', () => {
   const before = having({ 'gantry.dev/ready-backends': '0/0', 'gantry.dev/certificate-end': '2027-01-01' });
   expect(changedAnnotations(before, emptySummary())).toEqual({ 'gantry.dev/certificate-end': null });
+});
+
+it('an Ingress shows what is wrong with it, until that is over', () => {
+  const first = ingress('first', { 'shop.example/': 'web' });
+  const second = ingress('second', {
+    'shop.example/': 'web',
+    'shop.example/a': 'none',
+    'shop.example/b': 'other',
+  });
+  const problems = decideRoutes(world([first, second])).problems.get('default/second');
+  const shown = having(changedAnnotations(having({}), { ...emptySummary(), problems }));
+  expect(problemsCell(shown)).toBe('Conflict,ServiceNotFound');
+  expect(shown.metadata.annotations?.['gantry.dev/problems']).toContain(
+    'is served for Ingress default/first',
+  );
+  expect(changedAnnotations(shown, emptySummary())).toEqual({ 'gantry.dev/problems': null });
+});
+
+it('what the controller says of an Ingress is no news for proxies, and all else is', () => {
+  const old = { ...ingress('shop', { 'shop.example/': 'web' }), kind: 'Ingress' };
+  const isReport = (metadata: object, more: object = {}): boolean =>
+    isOnlyReport({
+      type: 'updated',
+      old,
+      object: { ...old, metadata: { ...old.metadata, ...metadata }, ...more },
+    });
+  expect(
+    isReport({ annotations: { 'gantry.dev/ready-backends': '1/1' } }, { status: { loadBalancer: {} } }),
+  ).toBe(true);
+  expect(isReport({ annotations: { 'kubernetes.io/ingress.class': 'other' } })).toBe(false);
+  expect(isReport({ deletionTimestamp: '2026-01-01T00:00:00Z' })).toBe(false);
+  expect(isReport({}, { spec: {} })).toBe(false);
 });
