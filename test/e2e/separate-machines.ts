@@ -94,6 +94,11 @@ export class SeparateMachine {
     return exitCode === 0 ? stdout : undefined;
   }
 
+  /** Any program, in its network. */
+  start(...words: string[]) {
+    return execa('nsenter', [`--net=/var/run/netns/${this.#namespace}`, ...words]);
+  }
+
   /** Takes it off the link, or puts it back. */
   async plug(state: 'down' | 'up'): Promise<void> {
     await execa('ip', ['-n', this.#namespace, 'link', 'set', 'eth0', state]);

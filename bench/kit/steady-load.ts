@@ -1,0 +1,40 @@
+/**
+ * A program that asks an address 200 times a second, each time on a new connection; a first line says that it has begun. Its input names
+ * a time and ends: it says as JSON how the requests ended that began after that time.
+ */
+import { get } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+
+export interface Ending {
+  /** Of the answer, or the code of an error. */
+  status: number | string;
+  tookMs: number;
+}
+
+const [url = ''] = process.argv.slice(2);
+const perSecond = 200;
+const patienceMs = 30_000;
+
+function ask(): Promise<Ending> {
+  const startMs = performance.now();
+  return new Promise((resolve) => {
+    const end = (status: Ending['status']): void => resolve({ status, tookMs: performance.now() - startMs });
+    const fail = ({ code, message }: NodeJS.ErrnoException): void => end(code ?? message);
+    get(url, { agent: false, signal: AbortSignal.timeout(patienceMs) }, (response) => {
+      response.on('error', fail).on('end', () => end(response.statusCode ?? 0));
+      response.resume();
+    }).on('error', fail);
+  });
+}
+
+const asked: { atMs: number; ending: Promise<Ending> }[] = [];
+let fromMs: number | undefined;
+void text(process.stdin).then((said) => (fromMs = Number(said)));
+console.log((await ask()).status);
+for (const startMs = performance.now(); fromMs === undefined; await sleep(systemClock, 5))
+  while (asked.length < ((performance.now() - startMs) * perSecond) / 1000)
+    asked.push({ atMs: systemClock.now(), ending: ask() });
+const endings = await Promise.all(asked.filter(({ atMs }) => atMs > fromMs!).map(({ ending }) => ending));
+// Earlier ones may still hang.
+process.stdout.write(JSON.stringify(endings), () => process.exit());

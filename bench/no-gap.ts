@@ -1,0 +1,158 @@
+/**
+ * Requests from a machine beside a cluster of three, each a network namespace, by way of a Gateway and of an Ingress: how many fail
+ * while tasks are replaced or become fewer, a node is drained, or the one with the Gateway's address drops off the link. As root.
+ */
+import { once } from 'node:events';
+import { join } from 'node:path';
+import type { Service, Task } from '../api/kinds/resources.ts';
+import { answeringNodeAnnotation } from '../api/kinds/services/load-balancer.ts';
+import { sleep, systemClock } from '../api/meta/clock.ts';
+import { isConditionTrue } from '../api/meta/conditions.ts';
+import { type SeparateMachine, separateMachines } from '../test/e2e/separate-machines.ts';
+import { eventually } from '../test/kit/eventually.ts';
+import type { Ending } from './kit/steady-load.ts';
+import type { Table } from './kit/table.ts';
+
+type Machines = Record<'n1' | 'n2' | 'n3' | 'visitor', SeparateMachine>;
+
+const address = '198.51.100.200';
+const afterwardsMs = 5000;
+
+/** It ends at once when it is told to. */
+const serve = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string ok\\n' > /tmp/cfg
+exec haproxy -db -f /tmp/cfg`;
+const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1 };
+const template = {
+  metadata: { labels: { app: 'web' } },
+  spec: { hostNetwork: false, containers: [{ name: 'main', command: ['sh', '-c', serve], readinessProbe }] },
+};
+const object = (apiVersion: string, kind: string, spec: object) => ({
+  apiVersion,
+  kind,
+  metadata: { name: 'web' },
+  spec,
+});
+const gatewayApi = 'gateway.networking.k8s.io/v1';
+const items = [
+  object('gantry.dev/v1', 'Job', { type: 'Service', replicas: 4, update: { maxSurge: 1 }, template }),
+  object('v1', 'Service', { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] }),
+  object('networking.k8s.io/v1', 'Ingress', {
+    defaultBackend: { service: { name: 'web', port: { number: 80 } } },
+  }),
+  object(gatewayApi, 'Gateway', {
+    gatewayClassName: 'gantry',
+    listeners: [{ name: 'http', port: 80, protocol: 'HTTP' }],
+  }),
+  object(gatewayApi, 'HTTPRoute', {
+    parentRefs: [{ name: 'web' }],
+    rules: [{ backendRefs: [{ name: 'web', port: 80 }] }],
+  }),
+];
+
+/** Each says from when requests count, if not from its beginning. Nothing goes to n1, whose Ingress proxy is the one that is asked. */
+const events: Record<string, (machines: Machines) => Promise<number | undefined>> = {
+  'an update': async ({ n1 }) => {
+    await n1.gantry('rollout', 'restart', 'job/web');
+    await n1.gantry('rollout', 'status', 'job/web');
+    return undefined;
+  },
+  "the node with the Gateway's address is cut off": async (machines) => {
+    const lost = await answeringNode(machines);
+    await lost.plug('down');
+    const lostMs = systemClock.now();
+    await eventually('another node answers', async () => (await answeringNode(machines)) !== lost).finally(
+      () => sleep(systemClock, afterwardsMs),
+    );
+    await lost.plug('up');
+    return lostMs;
+  },
+  'three tasks of four stay': async ({ n1 }) => void (await n1.gantry('scale', 'job/web', '--replicas', '3')),
+  "the node with the Gateway's address is drained": async (machines) =>
+    void (await machines.n1.gantry('drain', (await answeringNode(machines)).name)),
+};
+
+export async function run(): Promise<Table> {
+  const { machines, remove } = await separateMachines('n1', 'n2', 'n3', 'visitor');
+  try {
+    await startCluster(machines);
+    const ways = { Gateway: `http://${address}/`, Ingress: `http://${machines.n1.address}/` };
+    const rows: Table['rows'] = [];
+    for (const [name, happen] of Object.entries(events)) {
+      await untilReady(machines, Object.values(ways));
+      const ends = await Promise.all(Object.values(ways).map((url) => startLoad(machines.visitor, url)));
+      const fromMs = (await happen(machines)) ?? 0;
+      await sleep(systemClock, afterwardsMs);
+      const endings = await Promise.all(ends.map((end) => end(fromMs)));
+      rows.push(...Object.keys(ways).map((way, at) => [name, way, ...cellsOf(endings[at]!)]));
+    }
+    return {
+      title: '200 requests a second on each way in, each on a new connection',
+      columns: ['while', 'by way of', 'requests', 'failed', 'slowest, s'],
+      rows,
+      notes: ['Requests that began before the node was cut off are not counted. Goal: none fails.'],
+    };
+  } finally {
+    for (const machine of Object.values(machines)) await machine.plug('up');
+    await remove();
+  }
+}
+
+async function startCluster({ n1, n2, n3 }: Machines): Promise<void> {
+  const flags = ['--address', n1.address, '--load-balancer-addresses', address];
+  const { stdout } = await n1.run('server', '--node-name', 'n1', ...flags);
+  const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
+  for (const machine of [n2, n3])
+    await machine.run('join', n1.address, '--token', token, '--node-name', machine.name);
+  await n1.gantry('cordon', 'n1');
+  await n1.apply({ apiVersion: 'v1', kind: 'List', items });
+}
+
+async function list<T>({ n1 }: Machines, ...words: string[]): Promise<T[]> {
+  return JSON.parse((await n1.gantry('get', ...words, '-o', 'json')).stdout).items;
+}
+
+function untilReady(machines: Machines, urls: readonly string[]): Promise<boolean> {
+  return eventually('all tasks are ready, and answer', async () => {
+    const tasks = await list<Task>(machines, 'tasks', '-A');
+    const answers = await Promise.all(urls.map((url) => machines.visitor.ask(url)));
+    const areReady = tasks.every(({ status }) => isConditionTrue(status.conditions, 'Ready'));
+    return areReady && answers.every((answer) => answer === 'ok');
+  });
+}
+
+function answeringNode(machines: Machines): Promise<SeparateMachine> {
+  return eventually('a node answers', async () => {
+    const [service] = await list<Service>(
+      machines,
+      'services',
+      '-n',
+      'kube-system',
+      '-l',
+      'gantry.dev/gateway',
+    );
+    const node = service?.metadata.annotations?.[answeringNodeAnnotation];
+    return Object.values(machines).find(({ name }) => name === node);
+  });
+}
+
+/** Resolves when it has begun, with the way to end it. */
+async function startLoad(from: SeparateMachine, url: string): Promise<(fromMs: number) => Promise<Ending[]>> {
+  const running = from.start(
+    process.execPath,
+    '--import',
+    'tsx',
+    join(import.meta.dirname, 'kit/steady-load.ts'),
+    url,
+  );
+  await once(running.stdout, 'data');
+  return async (fromMs) => {
+    running.stdin.end(String(fromMs));
+    return JSON.parse((await running).stdout.split('\n').at(-1) ?? '');
+  };
+}
+
+function cellsOf(endings: readonly Ending[]): (string | number)[] {
+  const failed = endings.map(({ status }) => status).filter((status) => status !== 200);
+  const how = failed.length === 0 ? '' : ` (${[...new Set(failed)].join(', ')})`;
+  return [endings.length, `${failed.length}${how}`, Math.max(...endings.map(({ tookMs }) => tookMs)) / 1000];
+}
