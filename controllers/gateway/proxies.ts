@@ -51,6 +51,8 @@ export function jobFor(gateway: Gateway): Draft<Job> {
         ports: { metrics: proxyPorts.metrics },
         words: ['--gateway', keyOf(gateway)],
         hostNetwork: false,
+        // Until the address has gone to another node.
+        lingerSeconds: 5,
       }),
     },
   } as unknown as Draft<Job>;

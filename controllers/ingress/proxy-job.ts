@@ -36,9 +36,11 @@ interface ProxyTask {
   words?: readonly string[];
   /** Default: the network of the node. */
   hostNetwork?: boolean;
+  /** How long it goes on when it is to end. */
+  lingerSeconds?: number;
 }
 
-export const proxyTemplate = ({ ports, words = [], hostNetwork }: ProxyTask) => ({
+export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }: ProxyTask) => ({
   metadata: {
     annotations: { 'prometheus.io/scrape': 'true', 'prometheus.io/port': `${proxyPorts.metrics}` },
   },
@@ -58,7 +60,10 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork }: ProxyTask) => 
         ports: Object.entries(ports).map(([name, containerPort]) => ({ name, containerPort })),
         resources: { requests: { cpu: '100m', memory: '64Mi' } },
         // SIGTERM would end it with the requests it has.
-        lifecycle: { stopSignal: 'SIGUSR1' },
+        lifecycle: {
+          stopSignal: 'SIGUSR1',
+          ...(lingerSeconds ? { preStop: { sleep: { seconds: lingerSeconds } } } : {}),
+        },
         readinessProbe: { httpGet: { path: '/', port: 'metrics' }, periodSeconds: 2 },
         securityContext: {
           ...noRights,
