@@ -53,7 +53,7 @@ export function backendOf(
   if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
     return {
       port: port.port,
-      servers: new Map([['asleep', { address: clusterIP, port: port.port, ...spoken }]]),
+      servers: new Map([['asleep', { address: clusterIP, port: port.port, wakes: true, ...spoken }]]),
     };
   const empty = { reason: 'NoEndpoints', message: `no task of Service ${name} is ready` };
   return { port: port.port, servers, ...(servers.size === 0 ? { problem: empty } : {}) };

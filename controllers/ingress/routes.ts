@@ -7,6 +7,10 @@ import type { Plan } from './plans.ts';
 export type Protocol = 'http' | 'h2c' | 'https';
 
 export interface Server {
+  /** Whoever connects wakes a job. */
+  wakes?: true;
+  /** Gets requests only while no other takes connections. */
+  isStandby?: true;
   address: string;
   port: number;
   protocol: Protocol;

@@ -8,6 +8,7 @@ import { metricsScript, metricsSections } from './metrics.ts';
 import { type Paths, type Place, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
 import { planText, targetText } from './plan-text.ts';
+import { watchOptions } from './watched-servers.ts';
 
 /** HAProxy takes no longer line of a list of certificates than 64 KiB: one certificate may have several. */
 const hostsInLine = 200;
@@ -24,16 +25,14 @@ export function certificateLines(path: string, hosts: readonly string[]): string
 export const spareBackends: readonly string[] = Array.from({ length: 50 }, (_, index) => `spare-${index}`);
 
 /** What a server is beside its address, in the configuration and on the socket alike. */
-export function serverOptions(
-  { protocol, verified, weight }: Server,
-  { serviceAuthority }: Pick<Paths, 'serviceAuthority'>,
-): string {
+export function serverOptions(server: Server, { serviceAuthority }: Pick<Paths, 'serviceAuthority'>): string {
+  const { protocol, verified, weight } = server;
   const asked =
     verified === undefined
       ? 'none' // a certificate that the task brings itself is known to nobody else
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
   const spoken = { http: '', h2c: ' proto h2', https: ` ssl verify ${asked} alpn h2,http/1.1` }[protocol];
-  return weight === undefined ? spoken : `${spoken} weight ${weight}`;
+  return `${spoken}${weight === undefined ? '' : ` weight ${weight}`}${watchOptions(server)}`;
 }
 
 /** By path. `generation`: by which one knows that the process has read it. */

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
 import { certificateLines, connectionsOnly, placeTexts, planTexts, serverOptions } from './configuration.ts';
 import type { Paths } from './place.ts';
+import { isWatched } from './watched-servers.ts';
 
 /** What the process has. */
 export interface Running extends Routes {
@@ -123,15 +124,20 @@ function serverCommands(
   for (const [name, server] of servers) {
     const place = `${backend}/${name}`;
     const old = known.get(name) ?? leaving.get(place);
-    if (old && (old.protocol !== server.protocol || old.verified !== server.verified)) return undefined;
+    if (
+      old &&
+      (old.protocol !== server.protocol || old.verified !== server.verified || old.wakes !== server.wakes)
+    )
+      return undefined;
     const { address, port } = server;
     if (!old)
       commands.push(
         `add server ${place} ${address}:${port}${serverOptions(server, paths)}${keepsConnections}`,
+        ...(isWatched(server) ? [`enable health ${place}`] : []),
       );
     else {
       if (old.address !== address || old.port !== port)
-        commands.push(`set server ${place} addr ${address} port ${port}`);
+        commands.push(`set server ${place} addr ${address} port ${port}`, `set server ${place} health up`);
       if (old.weight !== server.weight) commands.push(`set server ${place} weight ${server.weight ?? 1}`);
     }
     if (!known.has(name)) commands.push(`set server ${place} state ready`);

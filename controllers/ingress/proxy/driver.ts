@@ -14,6 +14,7 @@ import { filesFor, spareBackends } from './configuration.ts';
 import { type Ask, complaintIn, linesOf } from './control-socket.ts';
 import { decideChanges, freshlyRead, type Running } from './decide-changes.ts';
 import { type Paths, type Place, pathsIn } from './place.ts';
+import { withStandbys } from './watched-servers.ts';
 
 export interface DriverOptions {
   place: Place;
@@ -51,7 +52,8 @@ export class Driver {
   }
 
   /** Throws ApiError ServiceUnavailable when HAProxy does not answer, or not as it should: try again. */
-  async apply(routes: Routes, { tidily = false } = {}): Promise<void> {
+  async apply(wanted: Routes, { tidily = false } = {}): Promise<void> {
+    const routes = withStandbys(wanted);
     const changes = this.#running && !tidily && decideChanges(this.#running, routes, this.#paths);
     if (changes) {
       await this.#write(routes);

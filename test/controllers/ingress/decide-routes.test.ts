@@ -226,7 +226,7 @@ describe('a backend', () => {
     const found = { 'default/web': [asleep, slice({})] } as never;
     const { routes } = decideRoutes(world([ingress('i', { 'a.example': 'web' })], { services: found }));
     expect([...routes.backends.get('default:web:80')!.values()]).toEqual([
-      { address: '10.96.0.9', port: 80, protocol: 'http' },
+      { address: '10.96.0.9', port: 80, protocol: 'http', wakes: true },
     ]);
   });
 });
