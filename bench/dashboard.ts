@@ -42,13 +42,17 @@ const pages = {
   },
 } as const;
 
-export function run(): Promise<Table> {
-  return onLocalCluster(measure, ['--sim', String(nodes), '--nodes', '0']);
+/** `[Jobs Nodes …]`: these pages alone. */
+export function run(names: string[]): Promise<Table> {
+  const chosen = Object.entries(pages).filter(([name]) => names.length === 0 || names.includes(name));
+  return onLocalCluster((cluster) => measure(cluster, chosen), ['--sim', String(nodes), '--nodes', '0']);
 }
 
-async function measure({ client, env, home }: LocalCluster): Promise<Table> {
+async function measure(
+  { client, env, home }: LocalCluster,
+  chosen: [name: string, page: Omit<Wanted, 'address'>][],
+): Promise<Table> {
   const apiServerPid = partsOf(home).parts['apiserver']?.pid;
-  await startTasks(client);
   const program = resolve(import.meta.dirname, '../dist/cli/main.js');
   const server = spawn(process.execPath, [program, 'dashboard'], {
     env: { ...process.env, ...env },
@@ -61,6 +65,8 @@ async function measure({ client, env, home }: LocalCluster): Promise<Table> {
   const browser = await chromium.connect(browserServer.wsEndpoint());
   try {
     const address = await addressOf(server);
+    // The server and the browser are done with starting meanwhile.
+    await startTasks(client);
     const watched = {
       client,
       browser,
@@ -70,9 +76,9 @@ async function measure({ client, env, home }: LocalCluster): Promise<Table> {
     };
     // Before the many loads, whose garbage would be counted.
     const costs = [];
-    for (const page of Object.values(pages)) costs.push(await costOfViewer(watched, { address, ...page }));
+    for (const [, page] of chosen) costs.push(await costOfViewer(watched, { address, ...page }));
     const rows = [];
-    for (const [at, [name, page]] of Object.entries(pages).entries()) {
+    for (const [at, [name, page]] of chosen.entries()) {
       const found: { ms: number; bytes: number }[] = [];
       for (let load = 0; load < loads; load++) found.push(await loadPage(browser, { address, ...page }));
       const cost = costs[at]!;

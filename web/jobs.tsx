@@ -12,8 +12,8 @@ import { type Polled, usePolledList } from './polled.ts';
 import { Waiting } from './waiting.tsx';
 
 /** Lists of a whole cluster are asked for less often than one object, and of what makes jobs less often than of jobs. */
-const everyMs = 5000;
-const seldomMs = 15_000;
+const everyMs = 8000;
+const seldomMs = 20_000;
 
 /** What the rows show. */
 const jobs = {
