@@ -27,13 +27,13 @@ describe('what kubectl prints of', () => {
         },
         spec: { ingressClassName: 'nginx', rules: ['a', 'b', 'c', 'd'].map(rule), tls: [{ hosts: ['a'] }] },
       },
-      ['nginx', 'a,b,c + 1 more...', '', '80, 443', 'until 2027-03-24', ''],
+      ['nginx', 'a,b,c + 1 more...', '', '80, 443', 'until 2027-03-24', '', ''],
     ],
     [
       'an ingress for all',
       inDefault('ingresses'),
       { spec: { defaultBackend: backend } },
-      ['gantry', '*', '', '80', '', ''],
+      ['gantry', '*', '', '80', '', '', ''],
     ],
     [
       'a class of them',
