@@ -56,7 +56,8 @@ export const batchJobs: readonly Scenario[] = [
   {
     name: 'past its deadline',
     run: async (stage) => {
-      await create(stage, 'runs', { activeDeadlineSeconds: 1 });
+      // Long enough for its pod to be made on a busy machine: only then has one failed.
+      await create(stage, 'runs', { activeDeadlineSeconds: 10 });
       await ends(stage, 'Failed');
     },
   },
