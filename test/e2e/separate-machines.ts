@@ -70,7 +70,7 @@ export class SeparateMachine {
   }
 
   async tryGantry(...args: string[]): Promise<CommandResult> {
-    const words = [`--net=/var/run/netns/${this.#namespace}`, join(root, 'gantry'), ...args];
+    const words = this.#inside(join(root, 'gantry'), ...args);
     const env = { HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig'), GANTRY_HOME: '' };
     const {
       exitCode = 1,
@@ -82,21 +82,26 @@ export class SeparateMachine {
 
   /** What it prints, as who has made this machine a server. */
   async kubectl(...args: string[]): Promise<string> {
-    const words = [`--net=/var/run/netns/${this.#namespace}`, 'kubectl', ...args];
+    const words = this.#inside('kubectl', ...args);
     const env = { HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig') };
     return (await execa('nsenter', words, { env })).stdout;
   }
 
   /** What a web server says to whoever asks from this machine; undefined when nobody answers. */
   async ask(url: string, ...curlFlags: string[]): Promise<string | undefined> {
-    const words = [`--net=/var/run/netns/${this.#namespace}`, 'curl', '-gsS', '--max-time', '2', url];
+    const words = this.#inside('curl', '-gsS', '--max-time', '2', url);
     const { exitCode, stdout } = await execa('nsenter', [...words, ...curlFlags], { reject: false });
     return exitCode === 0 ? stdout : undefined;
   }
 
   /** Any program, in its network. */
   start(...words: string[]) {
-    return execa('nsenter', [`--net=/var/run/netns/${this.#namespace}`, ...words]);
+    return execa('nsenter', this.#inside(...words));
+  }
+
+  /** What nsenter is told to run it there. */
+  #inside(...words: string[]): string[] {
+    return [`--net=/var/run/netns/${this.#namespace}`, ...words];
   }
 
   /** Takes it off the link, or puts it back. */
