@@ -4,6 +4,7 @@
  */
 import { defaultScheduler } from '../../../api/kinds/names.ts';
 import { Task } from '../../../api/kinds/resources.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../api/meta/random.ts';
 import type { SimTask } from '../trace.ts';
 
@@ -137,7 +138,7 @@ function taskOf(name: string, { size: [cpu, memory], arrival, duration, isServic
     task: {
       apiVersion: Task.apiVersion,
       kind: Task.kind,
-      metadata: { namespace: 'default', name, uid: name, creationTimestamp: '' },
+      metadata: { namespace: 'default', name, uid: name, creationTimestamp: timestamp(arrival * 1000) },
       spec: {
         terminationGracePeriodSeconds: 30,
         schedulerName: defaultScheduler,
