@@ -18,7 +18,7 @@ import { hasCrashed, workOf } from './core/cell/crash-record.ts';
 import { helpfulChanges, type NodeFacts, nodeFacts } from './core/cell/node-facts.ts';
 import { byName, type NodeOrder } from './core/cell/node-order.ts';
 import { NodeTable } from './core/cell/node-table.ts';
-import { type Resident, Residents } from './core/cell/residents.ts';
+import type { Resident, Residents } from './core/cell/residents.ts';
 import { footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { Snapshot } from './core/cell/snapshot.ts';
 import { Gangs } from './core/gangs.ts';
@@ -42,7 +42,7 @@ interface Attempt {
 }
 
 export class ClusterState {
-  readonly residents = new Residents();
+  readonly residents: Residents;
   readonly gangs = new Gangs();
   readonly budgets = new Budgets();
   readonly claims: ClusterClaims;
@@ -62,6 +62,7 @@ export class ClusterState {
     order: NodeOrder = byName,
   ) {
     this.#table = new NodeTable(order);
+    this.residents = this.#table.residents;
     this.rooms = new KeptRooms({ table: this.#table, residents: this.residents, placed: this.#placed });
     this.#tell = onEvent;
     this.#onRoom = onRoom;

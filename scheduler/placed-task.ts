@@ -10,7 +10,7 @@ import { isServing } from '../api/kinds/tasks/task-phase.ts';
 import { isAllottedPort } from '../api/kinds/tasks/task-request.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
-import type { Resident } from './core/cell/residents.ts';
+import { notStarted, type Resident } from './core/cell/residents.ts';
 import { type Footprint, footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts';
 
 export interface PlacedTask extends Resident {
@@ -28,7 +28,6 @@ export interface PlacedTask extends Resident {
   serving: boolean;
 }
 
-/** Nobody runs for a shorter time than who is not there yet. */
 export function assumedOn(node: string, task: SchedulingTask): PlacedTask {
   return {
     key: task.key,
@@ -40,7 +39,7 @@ export function assumedOn(node: string, task: SchedulingTask): PlacedTask {
     priority: task.priority,
     job: task.job,
     gang: task.gang,
-    startedMs: Number.MAX_SAFE_INTEGER,
+    startedMs: notStarted,
     ending: false,
     isReservation: false,
     node,

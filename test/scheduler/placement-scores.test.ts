@@ -133,6 +133,26 @@ describe('machines that come and go', () => {
     expect(placedIn(cell)).toBe('a');
   });
 
+  it('count a job twice for each half hour that it has run longer', () => {
+    const cell = cellOfPool();
+    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const asked = schedulingTask(taskOf('asked', { requests: { cpu: '1' } }));
+    const start = (name: string, nodeName: string, time: string): void => {
+      const status = { phase: 'Running' as const, startTime: `2030-01-01T${time}:00Z` };
+      cell.state.setTask({ ...taskOf(name, { nodeName, requests: { cpu: '100m' } }), status });
+    };
+    start('a1', 'a', '01:00');
+    for (const name of ['b1', 'b2', 'b3']) start(name, 'b', '02:00');
+    expect(index.schedule(asked).node).toBe('a');
+    for (const name of ['b4', 'b5']) start(name, 'b', '02:00');
+    expect(index.schedule(asked).node).toBe('b');
+  });
+
+  it('take no task for older than its machine, however long it has waited', () => {
+    const cell = cellOfPool().run('a1', 'a', { created: '2029-01-01T00:00:00Z' });
+    expect(placedIn(cell.run('b1', 'b'))).toBe('b');
+  });
+
   it('get the tasks of a batch job together, so that the others become free', () => {
     const cell = cellOfPool().run('j1', 'b', { job: 'j', requests: { cpu: '1' } });
     expect(placedIn(cell, { job: 'j' })).toBe('b');

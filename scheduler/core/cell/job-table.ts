@@ -19,18 +19,11 @@ export class JobTable {
   /** Those with tasks that are worth more or less as victims than the change log says. */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();
-  /** By slot: how many jobs have tasks there, each task without a job counting as one. */
-  readonly #apart: number[] = [];
   readonly #domains = new Map<string, Map<Topology, Counted>>();
 
   /** Tasks of the job by slot. */
   holders(job: string): Tally {
     return this.#holders.holders(job);
-  }
-
-  /** Jobs with tasks on the slot; whoever has no job counts as one. */
-  countOn(slot: number): number {
-    return this.#apart[slot] ?? 0;
   }
 
   /** Tasks of the job by domain. */
@@ -48,18 +41,13 @@ export class JobTable {
   }
 
   take(job: string | undefined, slot: number): void {
-    if (job === undefined || !this.holders(job).counts.has(slot)) this.#apart[slot] = this.countOn(slot) + 1;
     if (job === undefined) return;
     this.#holders.take(job, slot);
     this.#note(job, slot, 1);
   }
 
   giveBack(job: string | undefined, slot: number): void {
-    if (job !== undefined) this.#giveBackOf(job, slot);
-    if (job === undefined || !this.holders(job).counts.has(slot)) this.#apart[slot] = this.countOn(slot) - 1;
-  }
-
-  #giveBackOf(job: string, slot: number): void {
+    if (job === undefined) return;
     this.#holders.giveBack(job, slot);
     this.#note(job, slot, -1);
     if (this.holders(job).counts.size > 0) return;

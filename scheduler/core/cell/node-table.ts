@@ -9,7 +9,6 @@
  * This room: what the scheduler knows of nodes and of the tasks on them.
  */
 
-import type { Taint } from '../../../api/kinds/nodes/node.ts';
 import { chooseDevices, type DeviceShares, gpuMilli, sharesOf } from '../../../api/kinds/tasks/devices.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import { type ClaimState, ClaimTable } from './claim-table.ts';
@@ -23,9 +22,11 @@ import type { NodeFacts } from './node-facts.ts';
 import { byName, type NodeOrder } from './node-order.ts';
 import { PortTable } from './port-table.ts';
 import { PresenceTable, type TaskChange, type TasksAlike } from './presence.ts';
+import { Residents } from './residents.ts';
 import { Columns, enlarged } from './resource-columns.ts';
 import type { Footprint } from './scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from './snapshot.ts';
+import { TaintSets } from './taint-sets.ts';
 import type { Tally } from './tally.ts';
 import type { HeldTerm, TaskIdentity } from './task-identity.ts';
 import { Topology } from './topology.ts';
@@ -46,7 +47,8 @@ export class NodeTable implements Snapshot {
   readonly labels: Labels[] = [];
   readonly imageBytes: ReadonlyMap<string, number>[] = [];
   readonly crashes = new CrashRecord();
-  readonly taintSets: (readonly Taint[])[] = [[]];
+  readonly #taintSets = new TaintSets(() => this.layout++);
+  readonly taintSets = this.#taintSets.all;
   present = new Uint8Array(firstCapacity);
   ready = new Uint8Array(firstCapacity);
   unschedulable = new Uint8Array(firstCapacity);
@@ -69,9 +71,8 @@ export class NodeTable implements Snapshot {
   #rankIsStale = false;
   readonly #slots = new Map<string, number>();
   readonly #freeSlots: number[] = [];
-  readonly #taintSetIds = new Map<string, number>([['[]', 0]]);
   readonly #ports = new PortTable();
-  readonly jobs = new JobTable();
+  readonly #jobs = new JobTable();
   readonly #devices = new DeviceTable();
   readonly #gpuDemand = new GpuDemandMix();
   readonly #presence = new PresenceTable();
@@ -81,6 +82,7 @@ export class NodeTable implements Snapshot {
   readonly claims = new ClaimTable((node, bytes) => this.#chargeDisk(node, bytes));
   readonly units = new UnitTable();
   readonly machines = new MachineTimes(() => this.layout++);
+  readonly residents = new Residents();
   readonly #order: NodeOrder;
 
   constructor(order: NodeOrder = byName) {
@@ -171,11 +173,11 @@ export class NodeTable implements Snapshot {
   }
 
   tasksOfJob(job: string): Tally {
-    return this.jobs.holders(job);
+    return this.#jobs.holders(job);
   }
 
   tasksOfJobIn(job: string, topology: Topology): Tally {
-    return this.jobs.inDomains(job, topology, this.topologyChanges);
+    return this.#jobs.inDomains(job, topology, this.topologyChanges);
   }
 
   get rank(): Int32Array {
@@ -197,7 +199,7 @@ export class NodeTable implements Snapshot {
     this.unschedulable[slot] = Number(facts.unschedulable);
     this.givesVolumes[slot] = Number(facts.givesVolumes);
     this.machines.set(slot, facts.joinedMs);
-    this.taintSet[slot] = this.#internTaints(facts.taints);
+    this.taintSet[slot] = this.#taintSets.numberOf(facts.taints);
     this.labels[slot] = facts.labels;
     this.#setDomains(slot, facts.labels);
     this.#devices.setNames(slot, facts.devices);
@@ -233,7 +235,7 @@ export class NodeTable implements Snapshot {
     const taken = unitUse ? this.units.change(slot, { use: unitUse, requests }, 1) : requests;
     for (const resource in taken) this.#columns(resource).use(slot, taken[resource] ?? 0);
     for (const port of ports) this.#ports.take(port, slot);
-    this.jobs.take(job, slot);
+    this.#jobs.take(job, slot);
     if (devices) this.#devices.charge(slot, devices);
     if (gpuDemand && this.#gpuDemand.change(gpuDemand, 1)) this.layout++;
     this.#tasks[slot]!++;
@@ -251,7 +253,7 @@ export class NodeTable implements Snapshot {
     if (given) for (const resource in given) this.#columns(resource).use(slot, given[resource] ?? 0);
     else for (const resource in requests) this.#columns(resource).use(slot, -(requests[resource] ?? 0));
     for (const port of ports) this.#ports.giveBack(port, slot);
-    this.jobs.giveBack(job, slot);
+    this.#jobs.giveBack(job, slot);
     if (devices) this.#devices.discharge(slot, devices);
     if (gpuDemand && this.#gpuDemand.change(gpuDemand, -1)) this.layout++;
     this.#tasks[slot]!--;
@@ -292,14 +294,14 @@ export class NodeTable implements Snapshot {
 
   /** What tasks of the job are worth as victims has changed, wherever they are. */
   noteJob(job: string): void {
-    if (this.jobs.holders(job).counts.size > 0) this.jobs.changed.add(job);
+    if (this.#jobs.holders(job).counts.size > 0) this.#jobs.changed.add(job);
   }
 
   /** As `noteChange` on all their nodes: once, however many of them came or went. */
   settleJobs(): void {
-    for (const job of this.jobs.changed)
-      for (const slot of this.jobs.holders(job).counts.keys()) this.#touch(slot);
-    this.jobs.changed.clear();
+    for (const job of this.#jobs.changed)
+      for (const slot of this.#jobs.holders(job).counts.keys()) this.#touch(slot);
+    this.#jobs.changed.clear();
   }
 
   /** For a volume, which keeps the slot as a task does; negative: it is gone. */
@@ -357,17 +359,6 @@ export class NodeTable implements Snapshot {
 
   #setDomains(slot: number, labels: Labels | undefined): void {
     for (const topology of this.#topologies.values()) if (topology.set(slot, labels)) this.topologyChanges++;
-  }
-
-  #internTaints(taints: readonly Taint[]): number {
-    const key = JSON.stringify(taints.map(({ key, value = '', effect }) => [key, value, effect]));
-    let id = this.#taintSetIds.get(key);
-    if (id === undefined) {
-      id = this.taintSets.push(taints) - 1;
-      this.#taintSetIds.set(key, id);
-      this.layout++;
-    }
-    return id;
   }
 
   #sortNodes(): void {

@@ -1,9 +1,12 @@
 /**
- * Who is on each node, for preemption: the tasks that hold something of a slot. Kept up by the cluster state
- * beside the node table; whoever changes a resident tells the table (`noteChange`).
+ * Who is on each node: the tasks that hold something of a slot. Part of the node table, kept up by the cluster
+ * state; whoever changes a resident tells the table (`noteChange`).
  */
 import type { Gang } from '../../../api/kinds/placement/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
+
+/** As the start of who is not bound yet: nobody runs for a shorter time. */
+export const notStarted = Number.MAX_SAFE_INTEGER;
 
 export interface Resident {
   readonly key: string;

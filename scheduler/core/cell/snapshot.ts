@@ -11,9 +11,9 @@ import type { DeviceShares } from '../../../api/kinds/tasks/devices.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import type { ClaimState } from './claim-table.ts';
 import type { TypicalDemand } from './gpu-demand.ts';
-import type { JobTable } from './job-table.ts';
 import type { MachineTimes } from './machine-times.ts';
 import type { TaskChange, TasksAlike } from './presence.ts';
+import type { Residents } from './residents.ts';
 import type { Tally } from './tally.ts';
 import type { HeldTerm, TaskIdentity } from './task-identity.ts';
 import type { Topology } from './topology.ts';
@@ -75,6 +75,8 @@ export interface Snapshot {
   readonly units: Pick<UnitTable, 'choose'>;
   /** `layout` grows with the first and after the last of them. */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
+  /** Who is on each slot, and since when. */
+  readonly residents: Pick<Residents, 'on'>;
   /** By slot: images the node has, and their bytes. */
   readonly imageBytes: readonly ReadonlyMap<string, number>[];
   /** How many attempts of a piece of work (`SchedulingTask.work`) failed on each slot that any failed on. */
@@ -90,7 +92,6 @@ export interface Snapshot {
   isPortTaken(port: string, slot: number): boolean;
   /** How many tasks of a job (`namespace/name`) are on each slot. */
   tasksOfJob(job: string): Tally;
-  readonly jobs: Pick<JobTable, 'countOn'>;
   /** How many tasks of a job are in each domain; -1 stands for nodes in none. */
   tasksOfJobIn(job: string, topology: Topology): Tally;
   /** All tasks on nodes, those of equal identity together. */
