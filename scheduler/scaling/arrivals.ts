@@ -25,12 +25,15 @@ export class Arrivals {
     if (sinceMs.length > missing) {
       // One came: the pool works.
       expected.failures = 0;
+      expected.restsUntilMs = Number.NEGATIVE_INFINITY;
       sinceMs.splice(0, sinceMs.length - missing);
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    if (!isLate && (outage === undefined || sinceMs.length === 0)) return;
-    expected.late = `${sinceMs.length} did not come (${outage ?? 'they take too long'}): other pools are asked for a while`;
+    // Whoever was sent to it while it rests had no other pool; its controller pauses between attempts.
+    const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
+    if (!isLate && !hasFailed) return;
+    expected.late = `${sinceMs.length} did not come (${outage ?? 'they take too long'}): other pools come first for a while`;
     sinceMs.length = 0;
     expected.restsUntilMs = nowMs + Math.min(longestRestMs, firstRestMs * 2 ** expected.failures++);
   }
@@ -44,7 +47,7 @@ export class Arrivals {
     return this.#of(pool).sinceMs.length;
   }
 
-  /** Others are asked instead until then: what was asked for last did not come. */
+  /** Others come first until then: what was asked for last did not come. */
   restsUntil(pool: string): number {
     return this.#of(pool).restsUntilMs;
   }

@@ -53,15 +53,11 @@ export class PoolScaler {
     /** Machines that are not there yet, and their pools. */
     const coming = new Map<string, string>();
     try {
-      const supplies: Supply[] = [];
       for (const pool of pools) {
         for (const name of pool.leaving) emptying.close(name);
-        supplies.push(this.#expectMachines(pool, coming, nowMs));
+        this.#arrivals.update(pool, Math.max(0, pool.wanted - membersOf(pool).length), nowMs);
       }
-      const refused = this.#trial.place(waiting.filter(({ priority }) => isWorthMachines(priority)));
-      const growth = growthFor(this.#trial, refused, supplies);
-      for (const [name, pool] of growth.machines) coming.set(name, pool);
-      for (const pool of growth.machines.values()) this.#arrivals.expect(pool, 1, nowMs);
+      const growth = this.#grow({ pools, waiting, nowMs }, coming);
       const served = new Map<string, string>();
       for (const [uid, node] of this.#trial.places) {
         const pool = coming.get(node);
@@ -79,14 +75,35 @@ export class PoolScaler {
     }
   }
 
-  /** Puts the machines that are on their way where they will be; gives what could be fetched beside them. */
-  #expectMachines(pool: Pool, coming: Map<string, string>, nowMs: number): Supply {
-    const machine = { ...pool.machine, allocatable: this.#allocatableOf(pool) };
-    const supply = { pool: pool.name, machine, cost: pool.cost, atMost: 0 };
-    const members = membersOf(pool);
-    this.#arrivals.update(pool, Math.max(0, pool.wanted - members.length), nowMs);
+  /** Pools whose last machines did not come have their turn after the others, for those who are left. */
+  #grow({ pools, waiting, nowMs }: Look, coming: Map<string, string>): Growth {
+    const rests = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);
+    const turns = [pools.filter((pool) => !rests(pool)), ...(pools.some(rests) ? [pools.filter(rests)] : [])];
+    const machines = new Map<string, string>();
+    const asked: Pool[] = [];
+    let tasks = waiting.filter(({ priority }) => isWorthMachines(priority));
+    let unserved: Growth['unserved'] = [];
+    for (const turn of turns) {
+      for (const pool of turn) this.#expectMachines(pool, coming, nowMs);
+      asked.push(...turn);
+      const supplies = asked.map((pool) => this.#supplyOf(pool));
+      const growth = growthFor(this.#trial, this.#trial.place(tasks), supplies);
+      for (const [name, pool] of growth.machines) {
+        machines.set(name, pool);
+        coming.set(name, pool);
+        this.#arrivals.expect(pool, 1, nowMs);
+      }
+      unserved = growth.unserved;
+      tasks = unserved.map(({ task }) => task);
+    }
+    return { machines, unserved };
+  }
+
+  /** Puts the machines that are on their way where they will be. */
+  #expectMachines(pool: Pool, coming: Map<string, string>, nowMs: number): void {
+    const supply = this.#supplyOf(pool);
     /** Those that have come and are about to be ready offer what the others on their way do. */
-    const starting = members.filter(
+    const starting = membersOf(pool).filter(
       ({ name, sinceMs }) => !this.#fork.facts(name)?.ready && nowMs - sinceMs < pool.arrivesWithinMs,
     );
     const count = this.#arrivals.count(pool.name) + starting.length;
@@ -95,9 +112,13 @@ export class PoolScaler {
       this.#fork.state.setNode(facts);
       coming.set(facts.name, pool.name);
     }
-    if (nowMs < this.#arrivals.restsUntil(pool.name)) return supply;
+  }
+
+  /** What could be fetched beside those that are there or on their way. */
+  #supplyOf(pool: Pool): Supply {
+    const machine = { ...pool.machine, allocatable: this.#allocatableOf(pool) };
     const all = pool.nodes.length + this.#arrivals.count(pool.name);
-    return { ...supply, atMost: Math.max(0, pool.max - all) };
+    return { pool: pool.name, machine, cost: pool.cost, atMost: Math.max(0, pool.max - all) };
   }
 
   /** Machines keep something for themselves, which no template knows: those that came tell. */
@@ -122,8 +143,7 @@ export class PoolScaler {
       const there = membersOf(pool).length - own.leaving.length + this.#arrivals.count(name);
       const emptyToCome = [...coming].filter(([one, of]) => of === name && !this.#trial.isUsed(one)).length;
       const reserve = Math.max(0, warm - own.empty - emptyToCome);
-      const isResting = nowMs < this.#arrivals.restsUntil(name);
-      const more = isResting ? 0 : Math.max(0, Math.min(max - there, Math.max(min - there, reserve)));
+      const more = Math.max(0, Math.min(max - there, Math.max(min - there, reserve)));
       this.#arrivals.expect(name, more, nowMs);
       const fetched = [...growth.machines.values()].filter((one) => one === name).length;
       const reason = reasonOf({

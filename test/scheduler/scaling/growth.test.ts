@@ -167,4 +167,38 @@ describe('a pool grows', () => {
     cell.pools[0]!.outage = 'out of stock';
     expect(cell.wanted(1_000)).toEqual({ cheap: 0, dear: 1 });
   });
+
+  it('from the only pool there is, also after its provider has failed or its machine never came', () => {
+    const cell = new PoolCell(poolOf('only'));
+    cell.wait(workOf('t'));
+    expect(cell.wanted()).toEqual({ only: 1 });
+    cell.pools[0]!.outage = 'out of stock';
+    expect(cell.wanted(1_000)).toEqual({ only: 1 });
+    expect(cell.look(1_000).decisions.get('only')).toEqual({ wanted: 1, leaving: [] });
+    expect(cell.wanted(301_000)).toEqual({ only: 1 });
+    cell.waiting.clear();
+    expect(cell.wanted(301_000)).toEqual({ only: 0 });
+  });
+
+  it('from a failing pool for those alone whom no other serves', () => {
+    const cell = new PoolCell(poolOf('large', { cpu: 16, min: 1 }), poolOf('small', { cost: 9 }));
+    cell.wait(workOf('huge', { requests: { cpu: '8' } }));
+    expect(cell.wanted()).toEqual({ large: 1, small: 0 });
+    cell.pools[0]!.outage = 'out of stock';
+    expect(cell.wanted(1_000)).toEqual({ large: 1, small: 0 });
+    cell.wait(workOf('t'));
+    expect([...cell.look(1_000).served]).toEqual([
+      ['uid-of-t', 'small'],
+      ['uid-of-huge', 'large'],
+    ]);
+  });
+
+  it('from the cheapest pool again as soon as one of its machines has come', () => {
+    const cell = new PoolCell(poolOf('cheap', { min: 1 }), poolOf('dear', { cost: 9 }));
+    cell.look();
+    expect(cell.wanted(301_000)).toEqual({ cheap: 1, dear: 0 });
+    cell.addNode('cheap');
+    cell.wait(...many(8, 't'));
+    expect(cell.wanted(10_000)).toEqual({ cheap: 2, dear: 0 });
+  });
 });
