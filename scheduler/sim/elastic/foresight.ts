@@ -1,12 +1,14 @@
 /**
  * The machine time that no policy can do without, even if it knew what comes: at each moment the tasks of the trace
- * take at least so much of the resource they need most, on machines that are full, there when a task comes, and gone
- * when it ends.
+ * take the cheapest whole machines that together have what they ask for, as if tasks could be cut to fit and moved for
+ * nothing, and machines were there when a task comes and gone when it ends.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
-import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
+import type { MachineKind } from '../../scaling/machine-cover.ts';
 import type { SimTask } from '../trace.ts';
+import { CheapestRoom } from './cheapest-room.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
 /** Seconds of machines, times their cost. */
@@ -15,13 +17,17 @@ export function leastMachineSeconds(
   pools: readonly SimPool[],
   untilSeconds: number,
 ): number {
-  const machines = pools.map(({ node, cost }) => ({ room: nodeFacts(node).allocatable, cost }));
-  const running = new RunningCosts(machines);
+  const kinds = pools.map(({ node, cost, max }) => ({
+    room: nodeFacts(node).allocatable,
+    cost,
+    atMost: max,
+  }));
+  const running = new RunningCosts(kinds);
   const changes = trace.flatMap(({ task, arrival, duration = Number.POSITIVE_INFINITY }) => {
     const requests = taskRequests(task.spec);
     return [
-      { at: arrival, requests, sign: 1 },
-      { at: arrival + duration, requests, sign: -1 },
+      { at: arrival, requests, sign: 1 as const },
+      { at: arrival + duration, requests, sign: -1 as const },
     ];
   });
   changes.sort((left, right) => left.at - right.at);
@@ -38,33 +44,21 @@ export function leastMachineSeconds(
   return sum;
 }
 
-interface Kind {
-  room: ResourceAmounts;
-  cost: number;
-}
-
 /** What those that run now cost at least. */
 class RunningCosts {
-  readonly #kinds: readonly Kind[];
-  /** By resource: what a unit costs where it is cheapest, and what all that is used comes to. */
-  readonly #prices = new Map<string, number>();
-  readonly #used = new Map<string, number>();
+  readonly #kinds: readonly MachineKind[];
+  readonly #room: CheapestRoom;
+  readonly #used: ResourceAmounts = {};
   /** How many run whose cheapest machine costs so much. */
   readonly #singles = new Map<number, number>();
 
-  constructor(kinds: readonly Kind[]) {
+  constructor(kinds: readonly MachineKind[]) {
     this.#kinds = kinds;
-    for (const { room, cost } of kinds)
-      for (const [resource, amount] of Object.entries(room))
-        if (resource !== 'pods' && amount > 0)
-          this.#prices.set(resource, Math.min(this.#prices.get(resource) ?? Infinity, cost / amount));
+    this.#room = new CheapestRoom(kinds);
   }
 
-  change(requests: ResourceAmounts, sign: number): void {
-    for (const [resource, price] of this.#prices) {
-      const cost = (requests[resource] ?? 0) * price;
-      this.#used.set(resource, (this.#used.get(resource) ?? 0) + sign * cost);
-    }
+  change({ pods: _pods, ...requests }: ResourceAmounts, sign: 1 | -1): void {
+    addAmounts(this.#used, requests, sign);
     const single = Math.min(
       ...this.#kinds.filter(({ room }) => fits(requests, room)).map(({ cost }) => cost),
     );
@@ -73,13 +67,10 @@ class RunningCosts {
     else this.#singles.delete(single);
   }
 
-  /** Of the scarcest resource, in whole machines where there is one kind; and never less than one machine for the largest. */
+  /** Never less than one machine that holds the largest. */
   least(): number {
-    const cost = Math.max(0, ...this.#used.values());
-    const [only, ...others] = this.#kinds;
-    if (only && others.length === 0) return Math.ceil(cost / only.cost - 1e-6) * only.cost;
     const singles = [...this.#singles.keys()].filter(Number.isFinite);
-    return Math.max(cost, ...singles);
+    return Math.max(this.#room.costFor(this.#used), ...singles);
   }
 }
 

@@ -73,6 +73,20 @@ describe('a study of policies', () => {
     expect(leastMachineSeconds(trace, pools, 1800) / 1800).toBeCloseTo(2);
   });
 
+  it('takes whole machines of several kinds too, and no more of one than there are', () => {
+    const small = nodeOf('small', { allocatable: { cpu: '4', memory: '64Gi', pods: '110' } });
+    const kinds = [...pools, { ...usualPool, name: 'small', node: small, cost: 0.3, max: 2 }];
+    const hoursFor = (cores: number): number =>
+      leastMachineSeconds(
+        parseTrace(`arrival,cpu,memory,count\n0,1,1Gi,${cores}`, 'trace.csv'),
+        kinds,
+        3600,
+      ) / 3600;
+    expect([1, 5, 9, 17, 25].map(hoursFor)).toEqual(
+      [0.3, 0.6, 1, 1.3, 2].map((hours) => expect.closeTo(hours)),
+    );
+  });
+
   it('shows what it takes who knows when each task ends: like ends lie together, and nothing moves', () => {
     const trace = parseTrace(
       'arrival,cpu,memory,duration,count\n0,8,1Gi,3600,2\n0,8,1Gi,600,2\n1800,8,1Gi,1800,1\n1800,16,1Gi,1800,1',
