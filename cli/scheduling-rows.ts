@@ -55,8 +55,13 @@ export const schedulingRows: readonly CommandRow[] = [
         description: 'compare how machines come and go by the rules of NodePools and of other autoscalers',
       },
       {
+        flags: '--load <name>',
+        description:
+          'for --policies and --live, made up instead of a trace: services, batch, bursts or mixed',
+      },
+      {
         flags: '--failures',
-        description: 'for --policies on a trace: some machines never arrive, others die',
+        description: 'with --trace or --load: machines die, and for --policies some never arrive',
       },
       { flags: '--live', description: "hand the trace to the current cluster, one of 'gantry up --sim'" },
       { flags: '--speed <n>', description: 'for --live: seconds of the trace that pass in one (default 1)' },
@@ -71,6 +76,7 @@ export const schedulingRows: readonly CommandRow[] = [
     ],
     examples: `  gantry sim --nodes nodes.csv --trace tasks.csv
   gantry sim --compaction --profile hybrid
+  gantry sim --policies --load bursts --seed 2
   gantry sim --live --trace tasks.csv --speed 60
 
 Columns of nodes:  name,cpu,memory, and if you like pods, label:KEY, other resources

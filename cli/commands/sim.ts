@@ -5,6 +5,7 @@ import { UsageError } from '../output/failure.ts';
 export interface SimCommandOptions {
   nodes?: string;
   trace?: string;
+  load?: string;
   recording?: string;
   output?: string;
   compaction?: string | boolean;
@@ -62,48 +63,48 @@ function refuseMisplaced({
   policies,
   failures,
   trace,
+  load,
   recording,
   compaction,
   profile,
   ends,
 }: SimCommandOptions): void {
   if (speed !== undefined && !live) throw new UsageError('--speed is for --live');
-  if (failures && !(policies && trace !== undefined))
-    throw new UsageError('--failures is for --policies with a --trace');
+  if (load !== undefined && !(policies || live)) throw new UsageError('--load is for --policies and --live');
+  if (load !== undefined && trace !== undefined) throw new UsageError('say either --trace or --load');
+  if (failures && !((policies || live) && (trace ?? load) !== undefined))
+    throw new UsageError('--failures is for --policies and --live, with a --trace or a --load');
   if (live && (policies || recording || compaction || profile || ends === false))
     throw new UsageError(
-      '--live takes --trace, --nodes, --hours and --speed: the rest is for the cluster to say',
+      '--live takes a load, --nodes, --speed and --failures: the rest is for the cluster to say',
     );
 }
 
-function liveOptions({ nodes, trace, hours, speed }: SimCommandOptions, form: string) {
-  if (trace === undefined) throw new UsageError('--live: say which --trace');
+function liveOptions(options: SimCommandOptions, form: string) {
+  if ((options.trace ?? options.load) === undefined)
+    throw new UsageError('--live: say which --trace or --load');
   if (form !== 'text' && form !== 'json') throw new UsageError('--live: the output is text or json');
-  return {
-    traceFile: trace,
-    ...(nodes === undefined ? {} : { nodesFile: nodes }),
-    ...hoursOf(hours),
-    speed: wholeNumber('--speed', speed, { otherwise: 1, most: 1_000_000 }),
-    json: form === 'json',
-  };
+  const speed = wholeNumber('--speed', options.speed, { otherwise: 1, most: 1_000_000 });
+  return { ...replayOptions(options, form), speed };
 }
 
-function hoursOf(hours: string | undefined): { hours?: number } {
-  return hours === undefined
-    ? {}
-    : { hours: wholeNumber('--hours', hours, { otherwise: 0, most: 24 * 366 }) };
+function policyOptions(options: SimCommandOptions, form: string) {
+  const { profile } = options;
+  if (form !== 'text' && form !== 'json') throw new UsageError('--policies: the output is text or json');
+  return { ...replayOptions(options, form), ...(profile === undefined ? {} : { profile }) };
 }
 
-function policyOptions(
-  { nodes, trace, profile, hours, cores, seed, failures }: SimCommandOptions,
+function replayOptions(
+  { nodes, trace, load, hours, cores, seed, failures }: SimCommandOptions,
   form: string,
 ) {
-  if (form !== 'text' && form !== 'json') throw new UsageError('--policies: the output is text or json');
   return {
     ...(nodes === undefined ? {} : { nodesFile: nodes }),
     ...(trace === undefined ? {} : { traceFile: trace }),
-    ...(profile === undefined ? {} : { profile }),
-    ...hoursOf(hours),
+    ...(load === undefined ? {} : { load }),
+    ...(hours === undefined
+      ? {}
+      : { hours: wholeNumber('--hours', hours, { otherwise: 0, most: 24 * 366 }) }),
     fails: failures === true,
     cores: wholeNumber('--cores', cores, { otherwise: 100, most: 100_000 }),
     seed: wholeNumber('--seed', seed, { otherwise: 1, most: 2 ** 32 - 1 }),

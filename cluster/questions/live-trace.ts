@@ -7,26 +7,27 @@
 import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { Namespace, Node, Task } from '../../api/kinds/resources.ts';
+import { Namespace, Node, NodePool, Task } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../api/meta/clock.ts';
 import type { Output } from '../../cli/output/output.ts';
 import { formatTable } from '../../cli/output/table.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
-import { lastHours, parseNodes, parseTrace, type SimTask } from '../../scheduler/sim/trace.ts';
+import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
+import { chosenLoad, type LoadChoice } from './chosen-load.ts';
+import { failMachines } from './live-failures.ts';
 import { LiveMeter, type LiveSummary } from './live-meter.ts';
 import { readTextFile } from './text-file.ts';
 
-export interface LiveTraceOptions {
+export interface LiveTraceOptions extends LoadChoice {
   client: Client;
   clock: Clock;
   signal: AbortSignal;
-  traceFile: string;
   /** Simulated nodes to add for as long as it takes. */
   nodesFile?: string;
-  /** The last of the trace; absent: all of it. */
-  hours?: number;
+  /** Machines of pools die. */
+  fails?: boolean;
   /** So many seconds of the trace pass in one. */
   speed: number;
   json: boolean;
@@ -41,10 +42,15 @@ const patienceMs = 60_000;
 const lookMs = 250;
 
 export async function simLive(options: LiveTraceOptions, output: Output): Promise<number> {
-  const { client, traceFile, nodesFile, speed } = options;
-  const trace = lastHours(parseTrace(await readTextFile(traceFile), traceFile), options.hours);
+  const { client, nodesFile, speed } = options;
+  const { tasks: trace } = await chosenLoad(options);
   const nodes = nodesFile === undefined ? [] : parseNodes(await readTextFile(nodesFile), nodesFile);
   await refuseRealNodes(client);
+  if (options.fails && (await client.list(NodePool)).items.length === 0)
+    throw new ApiError(
+      'Conflict',
+      '--failures lets machines of NodePools die, and this cluster has no NodePool',
+    );
   const { name: namespace } = (await client.create(Namespace, { metadata: { generateName: 'sim-' } }))
     .metadata;
   const seconds = ((trace.at(-1)?.arrival ?? 0) - (trace[0]?.arrival ?? 0)) / speed;
@@ -122,7 +128,12 @@ async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummar
   try {
     while (!(tasks.hasSynced && nodes.hasSynced) && !signal.aborted) await sleep(clock, lookMs, signal);
     meter.begin();
-    await submit(trace, run, meter);
+    const over = new AbortController();
+    const meanwhile = { ...run, signal: AbortSignal.any([signal, over.signal]) };
+    const failing = run.fails ? [failMachines(() => nodes.cache.list(), meanwhile)] : [];
+    await Promise.all(
+      [submit(trace, meanwhile, meter), ...failing].map((one) => one.finally(() => over.abort())),
+    );
     while (meter.waiting > 0 && clock.monotonicMs() - meter.changedMs < patienceMs && !signal.aborted)
       await sleep(clock, lookMs, signal);
     return meter.summary(run.speed);

@@ -5,7 +5,7 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { Output } from '../../cli/output/output.ts';
 import { formatTable } from '../../cli/output/table.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
-import { loads } from '../../scheduler/sim/elastic/loads.ts';
+import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
 import { poolsOf, usualPool } from '../../scheduler/sim/elastic/machine-kinds.ts';
 import {
   type LoadStudy,
@@ -13,45 +13,41 @@ import {
   type StudyOptions,
   studyPolicies,
 } from '../../scheduler/sim/elastic/policy-study.ts';
+import { parseNodes, refuseUnknownAmounts, type SimTask } from '../../scheduler/sim/trace.ts';
 import {
-  lastHours,
-  parseNodes,
-  parseTrace,
-  refuseUnknownAmounts,
-  type SimTask,
-} from '../../scheduler/sim/trace.ts';
+  chosenLoad,
+  failures,
+  type LoadChoice,
+  madeUpLoad,
+  type NamedLoad,
+  usualHours,
+} from './chosen-load.ts';
 import { readTextFile } from './text-file.ts';
 
-export interface PolicyOptions extends ProfileFlags {
+/** With neither a trace nor a load: all made-up loads, and the mixed one again with machines that fail. */
+export interface PolicyOptions extends ProfileFlags, LoadChoice {
   /** Their kinds are the pools; absent: machines of 16 cores and 64 GiB, as many as it takes. */
   nodesFile?: string;
-  /** Absent: made-up loads. */
-  traceFile?: string;
-  /** Of the made-up loads; of a trace its last ones, or all of it. */
-  hours?: number;
-  /** With a trace: some machines never arrive, and others die. Of made-up loads, one is always so. */
+  /** With a trace or a load: some machines never arrive, and others die. */
   fails?: boolean;
-  cores: number;
-  seed: number;
   json: boolean;
 }
 
 const arrivalSeconds = 90;
-const failures = { lostArrivals: 0.1, lifeSeconds: 24 * 3600 };
 
 export async function simPolicies(options: PolicyOptions, output: Output): Promise<number> {
-  const { nodesFile, traceFile, seed } = options;
+  const { nodesFile, traceFile, load, seed, hours, fails = false } = options;
   const { profile } = await chooseProfile(options);
   const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
-  const trace = traceFile === undefined ? undefined : parseTrace(await readTextFile(traceFile), traceFile);
-  if (nodes && trace) refuseUnknownAmounts(nodes, trace);
-  const usual = [{ ...usualPool, name: 'machines', node: usualMachine(trace), cost: 1, max: 10_000 }];
+  const chosen = (traceFile ?? load) === undefined ? undefined : await chosenLoad(options);
+  if (nodes && chosen) refuseUnknownAmounts(nodes, chosen.tasks);
+  const usual = [{ ...usualPool, name: 'machines', node: usualMachine(chosen?.tasks), cost: 1, max: 10_000 }];
   const pools = nodes ? poolsOf(nodes) : usual;
   const shared = { pools, profile, arrivalSeconds, seed };
-  const all = trace ? [traced(trace, options)] : madeUp(options);
   const studies: LoadStudy[] = [];
-  for (const [load, tasks, more] of all) {
-    const study = studyPolicies(tasks, { ...shared, ...more, load });
+  for (const one of chosen ? [{ ...chosen, fails }] : allMadeUp(options)) {
+    const named = one.fails ? { load: `${one.name}, and machines fail`, ...failures } : { load: one.name };
+    const study = studyPolicies(batched(one.tasks), { ...shared, ...named, ...endOf(one.tasks, hours) });
     studies.push(study);
     if (!options.json) output.out(`${studies.length > 1 ? '\n' : ''}${textOf(study)}`);
   }
@@ -59,22 +55,18 @@ export async function simPolicies(options: PolicyOptions, output: Output): Promi
   return 0;
 }
 
-type NamedLoad = readonly [name: string, trace: SimTask[], Partial<StudyOptions>];
-
-const usualHours = 6;
-
-/** One without times, whose tasks all come at once, goes on for the hours that are asked for. */
-function traced(trace: readonly SimTask[], { traceFile = '', hours, fails }: PolicyOptions): NamedLoad {
+/** A trace without times, whose tasks all come at once, goes on for the hours that are asked for. */
+function endOf(trace: readonly SimTask[], hours = usualHours): Pick<StudyOptions, 'untilSeconds'> {
   const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
-  const until = first === last ? { untilSeconds: last + (hours ?? usualHours) * 3600 } : {};
-  const name = fails ? `${traceFile}, and machines fail` : traceFile;
-  return [name, batched(lastHours(trace, hours)), { ...until, ...(fails ? failures : {}) }];
+  return first === last ? { untilSeconds: last + hours * 3600 } : {};
 }
 
-function madeUp({ hours = usualHours, cores, seed }: PolicyOptions): NamedLoad[] {
-  const options = { hours, cores, seed };
-  const own = Object.entries(loads).map(([name, load]): NamedLoad => [name, load(options), {}]);
-  return [...own, ['mixed, and machines fail', loads.mixed(options), failures]];
+function allMadeUp(choice: LoadChoice): (NamedLoad & { fails: boolean })[] {
+  const steady = (Object.keys(loads) as Load[]).map((name) => ({
+    ...madeUpLoad(name, choice),
+    fails: false,
+  }));
+  return [...steady, { ...madeUpLoad('mixed', choice), fails: true }];
 }
 
 /** Traces name no priority: their tasks are work that machines are fetched for. */

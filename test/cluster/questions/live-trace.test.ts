@@ -3,13 +3,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Namespace, Node, Task } from '../../../api/kinds/resources.ts';
+import { poolLabel, simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { Namespace, Node, NodePool, Task } from '../../../api/kinds/resources.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
+import type { Draft } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import type { LiveSummary } from '../../../cluster/questions/live-meter.ts';
 import { type LiveTraceOptions, simLive } from '../../../cluster/questions/live-trace.ts';
 import { onClock } from '../../../cluster/test-cluster.ts';
 import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
+import { loads } from '../../../scheduler/sim/elastic/loads.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
 let cell: SchedulerCell;
@@ -37,13 +40,19 @@ function fileWith(name: string, text: string): string {
   return join(directory, name);
 }
 
-async function replay(lines: string, options: Partial<LiveTraceOptions> = {}): Promise<LiveSummary> {
+async function replay(
+  lines: string | undefined,
+  options: Partial<LiveTraceOptions> = {},
+): Promise<LiveSummary> {
   const { client, clock } = cell.cluster;
-  const traceFile = fileWith('trace.csv', `arrival,cpu,memory,duration,count\n${lines}`);
+  const trace = lines && { traceFile: fileWith('trace.csv', `arrival,cpu,memory,duration,count\n${lines}`) };
   let text = '';
   const output = { out: (part: string) => (text += part), err: () => {}, isTerminal: false, colours: false };
   const { signal } = new AbortController();
-  await simLive({ client, clock, signal, traceFile, speed: 60, json: true, ...options }, output);
+  await simLive(
+    { client, clock, signal, ...trace, cores: 4, seed: 1, speed: 60, json: true, ...options },
+    output,
+  );
   return JSON.parse(text);
 }
 
@@ -74,6 +83,31 @@ it('who interrupts it is told what is known, and nothing stays', async () => {
   await cell.cluster.until(async () => (await cell.cluster.client.list(Task)).items.length > 0);
   abort.abort();
   expect(await onClock(cell.cluster.clock, summary)).toMatchObject({ tasks: 1 });
+  await expectNothingLeft();
+});
+
+it('made-up load needs no file', async () => {
+  const summary = await onClock(
+    cell.cluster.clock,
+    replay(undefined, { load: 'batch', hours: 1, speed: 600 }),
+  );
+  const { length } = loads['batch work']({ hours: 1, cores: 4, seed: 1 });
+  expect(length).toBeGreaterThan(5);
+  expect(summary).toMatchObject({ tasks: length, placed: length });
+  await expectNothingLeft();
+});
+
+it('with --failures machines of pools die, and no other node', async () => {
+  const { client, clock } = cell.cluster;
+  const tenDays = (): Promise<LiveSummary> =>
+    replay('0,1,1Gi,60,1\n864000,1,1Gi,60,1\n', { fails: true, speed: 200_000 });
+  await expect(tenDays()).rejects.toThrow(/has no NodePool/);
+  const program = { command: ['local-machine'] };
+  const spec = { max: 1, template: { cpu: '1', memory: '1Gi' }, provision: program, release: program };
+  await client.create(NodePool, { metadata: { name: 'extra' }, spec } as Draft<NodePool>);
+  const labels = { [poolLabel]: 'extra', [simulatedLabel]: 'true' };
+  await client.create(Node, { metadata: { name: 'extra-1', labels } });
+  expect(await onClock(clock, tenDays())).toMatchObject({ nodes: { came: 0, went: 1 } });
   await expectNothingLeft();
 });
 

@@ -63,3 +63,9 @@ test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are a
   expect(steady.rows[0].fetched).toBe(3);
   expect((await study(true)).rows[0].fetched).toBeGreaterThan(3);
 });
+
+test('--load picks one made-up load, and names those there are', async () => {
+  const text = await said({ load: 'bursts', hours: 1, fails: true });
+  expect(text.match(/^[a-z, ]+(?=: \d+ tasks$)/gm)).toEqual(['bursts, and machines fail']);
+  await expect(said({ load: 'constructor' })).rejects.toThrow(/want services, batch, bursts, mixed/);
+});

@@ -1,0 +1,30 @@
+/** Machines that die while a trace is replayed. Only those of pools do: others come for them, so the cluster loses nothing. */
+import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { Node } from '../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { seededRandom } from '../../api/meta/random.ts';
+import type { Client } from '../../client/client.ts';
+import { failures } from './chosen-load.ts';
+
+interface Failing {
+  client: Client;
+  clock: Clock;
+  signal: AbortSignal;
+  /** So many seconds of the trace pass in one. */
+  speed: number;
+  seed: number;
+}
+
+/** Until the signal. `nodes`: those that there are now. */
+export async function failMachines(
+  nodes: () => readonly Node[],
+  { client, clock, signal, speed, seed }: Failing,
+): Promise<void> {
+  const random = seededRandom(seed);
+  const chance = 1 - Math.exp(-speed / failures.lifeSeconds);
+  for (await sleep(clock, 1000, signal); !signal.aborted; await sleep(clock, 1000, signal))
+    for (const { metadata } of nodes())
+      if (metadata.labels?.[poolLabel] !== undefined && random.next() < chance)
+        await client.delete(Node, { name: metadata.name }).catch(undefinedIfNotFound);
+}
