@@ -2,22 +2,20 @@
  * `npm run bench -- <name> [what of it …] [--json]`: runs one benchmark and prints its table.
  * GANTRY_PROFILES=<directory>: each process of the cell leaves a CPU profile there.
  */
-import { readdirSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
+import { benchmarks } from './catalogue.ts';
 import { formatTable, type Table } from './kit/table.ts';
-
-const names = readdirSync(import.meta.dirname)
-  .filter((file) => file.endsWith('.ts') && file !== 'run.ts')
-  .map((file) => file.replace(/\.ts$/, ''));
 
 const [name = '', ...rest] = process.argv.slice(2);
 const asJson = rest.includes('--json');
-if (!names.includes(name)) {
+const file = benchmarks.get(name);
+if (file === undefined) {
+  const names = [...benchmarks.keys()].sort();
   console.error(`usage: npm run bench -- <name> [what of it …] [--json]\nbenchmarks: ${names.join(', ')}`);
   process.exit(2);
 }
 
-const { run } = (await import(`./${name}.ts`)) as {
+const { run } = (await import(file)) as {
   run: (args: string[]) => Promise<Table | Table[]>;
 };
 const tables = [await run(rest.filter((arg) => arg !== '--json'))].flat();

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { benchmarks } from '../../bench/catalogue.ts';
 import type { CommandRow } from '../../cli/command.ts';
 import { commandTable } from '../../cli/command-table.ts';
 import { parseManifests } from '../../cli/manifests/manifest.ts';
@@ -32,12 +33,9 @@ it('the documents name many commands', () => {
 });
 
 it('docs/benchmarks.md lists every benchmark', () => {
-  const benchmarks = readdirSync(join(root, 'bench')).filter(
-    (file) => file.endsWith('.ts') && /^export (async )?function run\(/m.test(textOf(`bench/${file}`)),
-  );
   const list = textOf('docs/benchmarks.md').split('## Results')[0];
-  expect(benchmarks.length).toBeGreaterThan(10);
-  expect(benchmarks.filter((file) => !list?.includes(`\`${file.replace('.ts', '')}\``))).toEqual([]);
+  expect(benchmarks.size).toBeGreaterThan(10);
+  expect([...benchmarks.keys()].filter((name) => !list?.includes(`\`${name}\``))).toEqual([]);
 });
 
 it('the manifests can be applied together: no two of them have an object of one name', () => {

@@ -4,21 +4,21 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { seededRandom } from '../api/meta/random.ts';
-import { compact, mayStayPending } from '../scheduler/sim/compaction.ts';
-import { GpuCell, type GpuNode, type GpuShape } from '../scheduler/sim/gpu-cell.ts';
-import { makePolicy } from '../scheduler/sim/gpu-policies.ts';
-import { type GpuScheduler, inflate, PolicyScheduler, study } from '../scheduler/sim/gpu-study.ts';
-import { openbNodes, openbTasks } from '../scheduler/sim/openb.ts';
-import { ProductionStudy } from '../scheduler/sim/production-study.ts';
-import type { Table } from './kit/table.ts';
+import { seededRandom } from '../../api/meta/random.ts';
+import { compact, mayStayPending } from '../../scheduler/sim/compaction.ts';
+import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { makePolicy } from '../../scheduler/sim/gpu-policies.ts';
+import { type GpuScheduler, inflate, PolicyScheduler, study } from '../../scheduler/sim/gpu-study.ts';
+import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
+import { ProductionStudy } from '../../scheduler/sim/production-study.ts';
+import type { Table } from '../kit/table.ts';
 
 const lists = ['default', 'cpu050', 'gpushare40', 'gpuspec10', 'multigpu20'];
 const share = 0.7;
 const trials = 5;
 const seed = 42;
 const directory = join(
-  process.env['GANTRY_DATA'] ?? resolve(import.meta.dirname, '../../shared/data'),
+  process.env['GANTRY_DATA'] ?? resolve(import.meta.dirname, '../../../shared/data'),
   'openb',
 );
 

@@ -2,18 +2,18 @@
  * The same Pods through Gantry and through Kubernetes' own API server and scheduler, over one etcd, round by round in
  * turn; and a Deployment beside a Job of as many tasks. Needs kube-apiserver and kube-scheduler.
  */
-import { names } from '../api/kinds/names.ts';
-import { Deployment, Job, resource } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import type { KubeObject } from '../api/meta/object-meta.ts';
-import type { ClusterConfig } from '../client/access/cluster-config.ts';
-import type { HttpClient } from '../client/http-client.ts';
-import { collectionPath } from '../client/resource-path.ts';
-import { boundRate, containers, inFlight, metered, taskCount, warmRounds } from './kit/bound-tasks.ts';
-import { Cell, createNodes } from './kit/cell.ts';
-import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from './kit/kubernetes-programs.ts';
-import { requestRate } from './kit/raw-load.ts';
-import type { Table } from './kit/table.ts';
+import { names } from '../../api/kinds/names.ts';
+import { Deployment, Job, resource } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import type { HttpClient } from '../../client/http-client.ts';
+import { collectionPath } from '../../client/resource-path.ts';
+import { boundRate, containers, inFlight, metered, taskCount, warmRounds } from '../kit/bound-tasks.ts';
+import { Cell, createNodes } from '../kit/cell.ts';
+import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from '../kit/kubernetes-programs.ts';
+import { requestRate } from '../kit/raw-load.ts';
+import type { Table } from '../kit/table.ts';
 
 const nodeCount = 1000;
 const getCount = 10_000;

@@ -5,11 +5,11 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { Task } from '../api/kinds/resources.ts';
-import { loadClusterConfig } from '../client/access/kubeconfig.ts';
-import { openStream } from '../client/transport/open-stream.ts';
-import { gantry, onLocalCluster } from './kit/local-cluster.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { openStream } from '../../client/transport/open-stream.ts';
+import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const rounds = 100;
 const name = 'target';

@@ -4,14 +4,14 @@
  */
 import { once } from 'node:events';
 import { join } from 'node:path';
-import type { Service, Task } from '../api/kinds/resources.ts';
-import { answeringNodeAnnotation } from '../api/kinds/services/load-balancer.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import { isConditionTrue } from '../api/meta/conditions.ts';
-import { type SeparateMachine, separateMachines } from '../test/e2e/separate-machines.ts';
-import { eventually } from '../test/kit/eventually.ts';
-import type { Ending } from './kit/steady-load.ts';
-import type { Table } from './kit/table.ts';
+import type { Service, Task } from '../../api/kinds/resources.ts';
+import { answeringNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { type SeparateMachine, separateMachines } from '../../test/e2e/separate-machines.ts';
+import { eventually } from '../../test/kit/eventually.ts';
+import type { Ending } from '../kit/steady-load.ts';
+import type { Table } from '../kit/table.ts';
 
 type Machines = Record<'n1' | 'n2' | 'n3' | 'visitor', SeparateMachine>;
 
@@ -141,7 +141,7 @@ async function startLoad(from: SeparateMachine, url: string): Promise<(fromMs: n
     process.execPath,
     '--import',
     'tsx',
-    join(import.meta.dirname, 'kit/steady-load.ts'),
+    join(import.meta.dirname, '../kit/steady-load.ts'),
     url,
   );
   await once(running.stdout, 'data');

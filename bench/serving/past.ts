@@ -3,16 +3,16 @@
  * answered by the commands that people type.
  */
 import { execa } from 'execa';
-import { jobNameLabel } from '../api/kinds/jobs/job-labels.ts';
-import { simulatedLabel } from '../api/kinds/nodes/node-labels.ts';
-import { Job, Task } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import type { Client } from '../client/client.ts';
-import { readRecord } from '../cluster/cluster-home.ts';
-import { gantry, onLocalCluster } from './kit/local-cluster.ts';
-import { fillJournal, storedPast } from './kit/past-days.ts';
-import { percentile, type Table } from './kit/table.ts';
-import { shareOfWrites } from './kit/write-share.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import type { Client } from '../../client/client.ts';
+import { readRecord } from '../../cluster/cluster-home.ts';
+import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
+import { fillJournal, storedPast } from '../kit/past-days.ts';
+import { percentile, type Table } from '../kit/table.ts';
+import { shareOfWrites } from '../kit/write-share.ts';
 
 const nodes = 1000;
 const jobs = 100;

@@ -4,13 +4,13 @@
  * all see the same machine.
  */
 import { execa } from 'execa';
-import type { PeerGroup } from '../api/kinds/policies/peer-groups.ts';
-import type { Namespace, NetworkPolicy, Task } from '../api/kinds/resources.ts';
-import { peerAddresses } from '../controllers/network-policy/decide.ts';
-import { decideTable, type PolicyTable } from '../nodeagent/network/policies/decide-table.ts';
-import { policyTableName, tableChanges, wholeTable } from '../nodeagent/network/policies/table-text.ts';
-import { crossingTable } from '../nodeagent/network/routes/crossing-table.ts';
-import { percentile, type Table } from './kit/table.ts';
+import type { PeerGroup } from '../../api/kinds/policies/peer-groups.ts';
+import type { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
+import { peerAddresses } from '../../controllers/network-policy/decide.ts';
+import { decideTable, type PolicyTable } from '../../nodeagent/network/policies/decide-table.ts';
+import { policyTableName, tableChanges, wholeTable } from '../../nodeagent/network/policies/table-text.ts';
+import { crossingTable } from '../../nodeagent/network/routes/crossing-table.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const places = 100;
 const appsInPlace = 10;

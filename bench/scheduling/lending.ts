@@ -4,17 +4,17 @@
  * batch work as finds room. The forecasts, the margin, the ends and the placements are those of production, on a clock of
  * their own; usage is made up.
  */
-import type { Node } from '../api/kinds/nodes/node.ts';
-import type { Task } from '../api/kinds/tasks/task.ts';
-import { VirtualClock } from '../api/meta/clock.ts';
-import { silentLogger } from '../api/meta/logger.ts';
-import { formatBytes, formatMilliCpu, milliCpu } from '../api/meta/quantity.ts';
-import { type Random, seededRandom } from '../api/meta/random.ts';
-import type { GroupUsage } from '../nodeagent/cgroup/cgroups.ts';
-import { Lender } from '../nodeagent/lending/lender.ts';
-import { newRecord, type TaskRecord } from '../nodeagent/task/task-record.ts';
-import { SchedulerCore } from '../scheduler/scheduler-core.ts';
-import type { Table } from './kit/table.ts';
+import type { Node } from '../../api/kinds/nodes/node.ts';
+import type { Task } from '../../api/kinds/tasks/task.ts';
+import { VirtualClock } from '../../api/meta/clock.ts';
+import { silentLogger } from '../../api/meta/logger.ts';
+import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.ts';
+import { type Random, seededRandom } from '../../api/meta/random.ts';
+import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
+import { Lender } from '../../nodeagent/lending/lender.ts';
+import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
+import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
+import type { Table } from '../kit/table.ts';
 
 const gibibyte = 1024 ** 3;
 const [nodeMilli, nodeBytes] = [16_000, 64 * gibibyte];

@@ -2,9 +2,9 @@
  * create/s, bind/s, GET/s and created-and-bound/s (tasks one by one, and those of a job) at 1,000 simulated nodes,
  * on the embedded store and on etcd, through TLS.
  */
-import { Job, Task } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import { objectPath } from '../client/resource-path.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { objectPath } from '../../client/resource-path.ts';
 import {
   boundRate,
   type CpuPerTask,
@@ -17,10 +17,10 @@ import {
   taskCount,
   taskOf,
   warmRounds,
-} from './kit/bound-tasks.ts';
-import { Cell, createNodes, parallel, type StoreName } from './kit/cell.ts';
-import { requestRate } from './kit/raw-load.ts';
-import { percentile, type Table } from './kit/table.ts';
+} from '../kit/bound-tasks.ts';
+import { Cell, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { requestRate } from '../kit/raw-load.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const nodeCount = 1000;
 

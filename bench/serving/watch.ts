@@ -2,12 +2,12 @@
  * Watch fan-out: how many watchers hear of how many changes and how late, what that costs the API server, and
  * what one that does not read costs the others.
  */
-import { ConfigMap } from '../api/kinds/resources.ts';
-import { HttpsTransport } from '../client/transport/https-transport.ts';
-import { Cell, type StoreName } from './kit/cell.ts';
-import { paced } from './kit/pace.ts';
-import { percentile, type Table } from './kit/table.ts';
-import { Watchers } from './kit/watchers.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import { HttpsTransport } from '../../client/transport/https-transport.ts';
+import { Cell, type StoreName } from '../kit/cell.ts';
+import { paced } from '../kit/pace.ts';
+import { percentile, type Table } from '../kit/table.ts';
+import { Watchers } from '../kit/watchers.ts';
 
 const watcherCount = 1000;
 const objectCount = 100;

@@ -7,12 +7,12 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
-import { Job, Task } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import type { HttpClient } from '../client/http-client.ts';
-import { type LocalCluster, onLocalCluster, partsOf } from './kit/local-cluster.ts';
-import { cpuSeconds, exactCpuSeconds } from './kit/process-usage.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import type { HttpClient } from '../../client/http-client.ts';
+import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
+import { cpuSeconds, exactCpuSeconds } from '../kit/process-usage.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const nodes = 1000;
 const jobs = 100;
@@ -53,7 +53,7 @@ async function measure(
   chosen: [name: string, page: Omit<Wanted, 'address'>][],
 ): Promise<Table> {
   const apiServerPid = partsOf(home).parts['apiserver']?.pid;
-  const program = resolve(import.meta.dirname, '../dist/cli/main.js');
+  const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
   const server = spawn(process.execPath, [program, 'dashboard'], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'inherit'],

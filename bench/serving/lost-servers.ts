@@ -2,13 +2,13 @@
  * What clients notice when a server of three is killed, frozen or cut off: 50 writes a second and 100 watches go on, spread
  * over the servers. Each fault lasts ten seconds. As root, as it needs networks that can be unplugged.
  */
-import { ConfigMap } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import { silentLogger } from '../api/meta/logger.ts';
-import { connect, type HttpClient } from '../client/http-client.ts';
-import { Reflector } from '../client/reflector.ts';
-import type { Table } from './kit/table.ts';
-import { type Fault, ThreeServers } from './kit/three-servers.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { silentLogger } from '../../api/meta/logger.ts';
+import { connect, type HttpClient } from '../../client/http-client.ts';
+import { Reflector } from '../../client/reflector.ts';
+import type { Table } from '../kit/table.ts';
+import { type Fault, ThreeServers } from '../kit/three-servers.ts';
 
 const writesPerSecond = 50;
 const watchCount = 100;

@@ -4,19 +4,19 @@
  * random running task released. Then preemption. No API, no store.
  */
 import { parseArgs } from 'node:util';
-import { Node, Task } from '../api/kinds/resources.ts';
-import { VirtualClock } from '../api/meta/clock.ts';
-import { type Random, seededRandom } from '../api/meta/random.ts';
-import { ClusterState } from '../scheduler/cluster-state.ts';
-import { DecisionHash } from '../scheduler/core/cell/decision-hash.ts';
-import { type SchedulingTask, schedulingTask } from '../scheduler/core/cell/scheduling-task.ts';
-import { ClassIndex } from '../scheduler/core/class-index.ts';
-import { givesHope } from '../scheduler/core/hints.ts';
-import { Profile } from '../scheduler/core/profile.ts';
-import { scheduleTask } from '../scheduler/core/schedule.ts';
-import { Decider } from '../scheduler/decider.ts';
-import { SchedulingQueue } from '../scheduler/queue.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Node, Task } from '../../api/kinds/resources.ts';
+import { VirtualClock } from '../../api/meta/clock.ts';
+import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { ClusterState } from '../../scheduler/cluster-state.ts';
+import { DecisionHash } from '../../scheduler/core/cell/decision-hash.ts';
+import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
+import { ClassIndex } from '../../scheduler/core/class-index.ts';
+import { givesHope } from '../../scheduler/core/hints.ts';
+import { Profile } from '../../scheduler/core/profile.ts';
+import { scheduleTask } from '../../scheduler/core/schedule.ts';
+import { Decider } from '../../scheduler/decider.ts';
+import { SchedulingQueue } from '../../scheduler/queue.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const shapes = 100;
 const nodeShapes = [

@@ -5,19 +5,19 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { type Random, seededRandom } from '../api/meta/random.ts';
-import { parseCsv } from '../scheduler/sim/csv.ts';
-import { GpuCell, type GpuNode, type GpuShape } from '../scheduler/sim/gpu-cell.ts';
-import { makePolicy, policyNames } from '../scheduler/sim/gpu-policies.ts';
-import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../scheduler/sim/gpu-study.ts';
-import { openbNodes, openbTasks } from '../scheduler/sim/openb.ts';
-import { ProductionStudy } from '../scheduler/sim/production-study.ts';
-import type { Table } from './kit/table.ts';
+import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { parseCsv } from '../../scheduler/sim/csv.ts';
+import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { makePolicy, policyNames } from '../../scheduler/sim/gpu-policies.ts';
+import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../../scheduler/sim/gpu-study.ts';
+import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
+import { ProductionStudy } from '../../scheduler/sim/production-study.ts';
+import type { Table } from '../kit/table.ts';
 
 const lists = ['default', 'cpu050', 'gpushare40', 'gpuspec10', 'multigpu20'];
 const seeds = [42, 43, 44, 45, 46, 47, 48, 49, 50, 51];
 const directory = join(
-  process.env['GANTRY_DATA'] ?? resolve(import.meta.dirname, '../../shared/data'),
+  process.env['GANTRY_DATA'] ?? resolve(import.meta.dirname, '../../../shared/data'),
   'openb',
 );
 

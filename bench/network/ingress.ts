@@ -3,13 +3,22 @@
  * beside the service itself, in turns on one local cluster; and how soon a change acts among 5,000 Ingresses. Wants `wrk`.
  */
 import { execa } from 'execa';
-import { ConfigMap, Gateway, HTTPRoute, Ingress, Job, Node, Service, Task } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import { conditionOf } from '../api/meta/conditions.ts';
-import type { HttpClient } from '../client/http-client.ts';
-import { parallel } from './kit/cell.ts';
-import { onLocalCluster } from './kit/local-cluster.ts';
-import { percentile, type Table } from './kit/table.ts';
+import {
+  ConfigMap,
+  Gateway,
+  HTTPRoute,
+  Ingress,
+  Job,
+  Node,
+  Service,
+  Task,
+} from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import type { HttpClient } from '../../client/http-client.ts';
+import { parallel } from '../kit/cell.ts';
+import { onLocalCluster } from '../kit/local-cluster.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const namespace = 'default';
 const host = 'bench.example';

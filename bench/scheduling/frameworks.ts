@@ -3,11 +3,11 @@
  * those of others (kit/framework-launches.ts).
  */
 import { parseArgs } from 'node:util';
-import { type Random, seededRandom } from '../api/meta/random.ts';
-import { Allocator } from '../frameworks/allocator/allocator.ts';
-import type { OfferedRoom } from '../frameworks/allocator/offered-room.ts';
-import { launches, startTimes } from './kit/framework-launches.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { Allocator } from '../../frameworks/allocator/allocator.ts';
+import type { OfferedRoom } from '../../frameworks/allocator/offered-room.ts';
+import { launches, startTimes } from '../kit/framework-launches.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const agents = 1000;
 const frameworks = 200;

@@ -2,11 +2,11 @@
  * Task start latency on a real local cluster: from the create call until a watch sees the task Running,
  * with the image present. One task at a time, then ten at once.
  */
-import { Task } from '../api/kinds/resources.ts';
-import type { HttpClient } from '../client/http-client.ts';
-import { parallel } from './kit/cell.ts';
-import { onLocalCluster } from './kit/local-cluster.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import type { HttpClient } from '../../client/http-client.ts';
+import { parallel } from '../kit/cell.ts';
+import { onLocalCluster } from '../kit/local-cluster.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const tasks = 40;
 

@@ -5,12 +5,12 @@
  * Nodes are objects only; a simulated agent ends the tasks that a preemption displaces.
  */
 import { parseArgs } from 'node:util';
-import { Node, Task } from '../api/kinds/resources.ts';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import type { WatchEvent } from '../api/meta/object-meta.ts';
-import type { Client } from '../client/client.ts';
-import { Cell, createNodes, createSurely, parallel, type StoreName } from './kit/cell.ts';
-import type { Table } from './kit/table.ts';
+import { Node, Task } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../api/meta/clock.ts';
+import type { WatchEvent } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { Cell, createNodes, createSurely, parallel, type StoreName } from '../kit/cell.ts';
+import type { Table } from '../kit/table.ts';
 
 const sizes = [1000, 5000];
 const inFlight = 64;

@@ -2,15 +2,15 @@
  * Tasks per second that `gantry/scheduler` places, beside what its core does with the same tasks. A master is played that
  * offers what is free: all nodes in each call, or, where offers are held, those alone that changed.
  */
-import { type Random, seededRandom } from '../api/meta/random.ts';
-import { ClusterState } from '../scheduler/cluster-state.ts';
-import type { SchedulingTask } from '../scheduler/core/cell/scheduling-task.ts';
-import { ClassIndex } from '../scheduler/core/class-index.ts';
-import { profileFor } from '../scheduler/library/fitness.ts';
-import { type Offer, type TaskRequest, taskScheduler } from '../scheduler/library/index.ts';
-import { factsOfMachine } from '../scheduler/library/offered-nodes.ts';
-import { asked } from '../scheduler/library/task-request.ts';
-import type { Table } from './kit/table.ts';
+import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { ClusterState } from '../../scheduler/cluster-state.ts';
+import type { SchedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
+import { ClassIndex } from '../../scheduler/core/class-index.ts';
+import { profileFor } from '../../scheduler/library/fitness.ts';
+import { type Offer, type TaskRequest, taskScheduler } from '../../scheduler/library/index.ts';
+import { factsOfMachine } from '../../scheduler/library/offered-nodes.ts';
+import { asked } from '../../scheduler/library/task-request.ts';
+import type { Table } from '../kit/table.ts';
 
 const perCall = 500;
 const calls = 40;

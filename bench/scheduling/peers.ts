@@ -3,9 +3,9 @@
  * deliberately or by mistake, with the reason. The tables are data under test/scheduler/peers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { comparable, outcomeOf, type PeerTable } from '../test/scheduler/peers/peer-case.ts';
-import { peerFiles } from '../test/scheduler/peers/peer-files.ts';
-import type { Table } from './kit/table.ts';
+import { comparable, outcomeOf, type PeerTable } from '../../test/scheduler/peers/peer-case.ts';
+import { peerFiles } from '../../test/scheduler/peers/peer-files.ts';
+import type { Table } from '../kit/table.ts';
 
 export async function run(): Promise<Table> {
   const tables = peerFiles().flatMap(({ peer, tables }) => tables.map((table) => ({ peer, table })));

@@ -3,15 +3,15 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Task } from '../api/kinds/resources.ts';
-import type { ClusterConfig } from '../client/access/cluster-config.ts';
-import { objectPath } from '../client/resource-path.ts';
-import { taskOf } from './kit/bound-tasks.ts';
-import { Cell } from './kit/cell.ts';
-import type { ObjectServing } from './kit/object-server.ts';
-import { cpuSeconds } from './kit/process-usage.ts';
-import { requestRate } from './kit/raw-load.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { objectPath } from '../../client/resource-path.ts';
+import { taskOf } from '../kit/bound-tasks.ts';
+import { Cell } from '../kit/cell.ts';
+import type { ObjectServing } from '../kit/object-server.ts';
+import { cpuSeconds } from '../kit/process-usage.ts';
+import { requestRate } from '../kit/raw-load.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const rounds = 5;
 const count = 20_000;
@@ -35,7 +35,7 @@ export async function run(): Promise<Table> {
     const config = await cell.clusterConfig();
     const servers = [server('API server', config, () => cell.apiServerCpuSeconds())];
     for (const by of ['Node.js', 'fastify'] as const) {
-      const child = fork(join(import.meta.dirname, 'kit/object-server.ts'));
+      const child = fork(join(import.meta.dirname, '../kit/object-server.ts'));
       children.push(child);
       const [cert = '', key = ''] = ['crt', 'key'].map((ending) =>
         readFileSync(join(cell.pkiDirectory, `apiserver.${ending}`), 'utf8'),

@@ -1,13 +1,13 @@
 /** What a look at the pools of machines takes: a hundred of them, a thousand nodes that are full, ten thousand tasks that wait. */
-import { templateNode } from '../api/kinds/nodes/pool-template.ts';
-import type { Node, NodePool } from '../api/kinds/resources.ts';
-import { schedulingTask } from '../scheduler/core/cell/scheduling-task.ts';
-import { Profile } from '../scheduler/core/profile.ts';
-import { CellFork } from '../scheduler/scaling/cell-fork.ts';
-import { poolOf } from '../scheduler/scaling/pool.ts';
-import { PoolScaler } from '../scheduler/scaling/pool-scaler.ts';
-import { taskOf } from '../test/scheduler/cell.ts';
-import type { Table } from './kit/table.ts';
+import { templateNode } from '../../api/kinds/nodes/pool-template.ts';
+import type { Node, NodePool } from '../../api/kinds/resources.ts';
+import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
+import { Profile } from '../../scheduler/core/profile.ts';
+import { CellFork } from '../../scheduler/scaling/cell-fork.ts';
+import { poolOf } from '../../scheduler/scaling/pool.ts';
+import { PoolScaler } from '../../scheduler/scaling/pool-scaler.ts';
+import { taskOf } from '../../test/scheduler/cell.ts';
+import type { Table } from '../kit/table.ts';
 
 const [poolCount, nodeCount, taskCount, looks] = [100, 1000, 10_000, 5];
 

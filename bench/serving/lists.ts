@@ -1,8 +1,8 @@
 /** Lists: how long one of 10,000 tasks takes, what they weigh, and how long a create beside them takes at 100/s. */
-import { Task } from '../api/kinds/resources.ts';
-import { Cell, createNodes, parallel, type StoreName } from './kit/cell.ts';
-import { paced } from './kit/pace.ts';
-import { percentile, type Table } from './kit/table.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import { Cell, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { paced } from '../kit/pace.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const taskCount = 10_000;
 const nodeCount = 1000;

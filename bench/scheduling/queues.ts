@@ -2,9 +2,9 @@
  * What a decision of the queue controller takes: all queues and all jobs in them, from nothing and when little has
  * changed since the last one.
  */
-import type { QueueTerms } from '../controllers/queue/ledger.ts';
-import { type Applicant, shareOut } from '../controllers/queue/share-out.ts';
-import { percentile, type Table } from './kit/table.ts';
+import type { QueueTerms } from '../../controllers/queue/ledger.ts';
+import { type Applicant, shareOut } from '../../controllers/queue/share-out.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
 const sizes = [
   { queues: 10, jobs: 100 },

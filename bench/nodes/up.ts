@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
-import { percentile, type Table } from './kit/table.ts';
+import { percentile, type Table } from '../kit/table.ts';
 
-const root = resolve(import.meta.dirname, '..');
+const root = resolve(import.meta.dirname, '../..');
 const runs = 5;
 
 export async function run(): Promise<Table> {
