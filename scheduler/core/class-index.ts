@@ -10,7 +10,8 @@
  * Invariant: what `schedule` answers, scheduleTask would answer.
  */
 
-import { classKeyOf, type SchedulingTask } from './cell/scheduling-task.ts';
+import { classKeyOf } from './cell/class-key.ts';
+import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import { EquivalenceClass } from './equivalence-class.ts';
 import type { Profile } from './profile.ts';

@@ -6,8 +6,9 @@
  * Invariant: `find` answers what looking at every node anew would answer. It changes nothing.
  */
 
+import { classKeyOf } from './cell/class-key.ts';
 import type { Resident } from './cell/residents.ts';
-import { classKeyOf, type SchedulingTask } from './cell/scheduling-task.ts';
+import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import { DomainFilter } from './domain-filter.ts';
 import { type Candidate, candidateOn, compareCandidates, hourOf, type VictimCell } from './preemption.ts';

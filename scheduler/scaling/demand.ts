@@ -1,7 +1,8 @@
 /** What refused tasks ask of machines that could be fetched: like tasks together, each with the machines that would take one. */
 import { hostnameLabel } from '../../api/kinds/names.ts';
+import { classKeyOf } from '../core/cell/class-key.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
-import { classKeyOf, type SchedulingTask } from '../core/cell/scheduling-task.ts';
+import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import { feasibleSlots } from '../core/schedule.ts';
 import { type Cover, coverOf, type Demand, isBetter, type MachineKind } from './machine-cover.ts';
 import type { Trial } from './trial.ts';

@@ -23,7 +23,6 @@ import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { workOf } from './crash-record.ts';
 import type { GpuDemand } from './gpu-demand.ts';
-import type { Snapshot } from './snapshot.ts';
 import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } from './task-identity.ts';
 import type { UnitUse } from './unit-table.ts';
 
@@ -201,16 +200,4 @@ function gpuDemandOf({ nodeSelector = {}, affinity }: Task['spec'], requests: Re
   const nodeAffinity = affinity?.nodeAffinity ?? {};
   const key = JSON.stringify([cpuMilli, milli, nodeSelector, nodeAffinity]);
   return { key, cpuMilli, milli, nodeSelector, nodeAffinity };
-}
-
-/**
- * Tasks of one class are decided alike: of one signature, concerned by the same terms of the tasks on nodes, and
- * their claims being where they are. Holds for the moment.
- */
-export function classKeyOf({ signature, identity, claims }: SchedulingTask, snapshot: Snapshot): string {
-  const terms = snapshot.termsSelecting(identity);
-  const own = claims
-    ? `${signature}\n${JSON.stringify(claims.map((key) => snapshot.claim(key)))}`
-    : signature;
-  return terms.length === 0 ? own : `${own}\n${terms.map(({ key }) => key).join('\n')}`;
 }
