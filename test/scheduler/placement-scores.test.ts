@@ -146,6 +146,8 @@ describe('machines that come and go', () => {
     expect(index.schedule(asked).node).toBe('a');
     for (const name of ['b4', 'b5']) start(name, 'b', '02:00');
     expect(index.schedule(asked).node).toBe('b');
+    start('a1', 'a', '00:30');
+    expect(index.schedule(asked).node).toBe('a');
   });
 
   it('take no task for older than its machine, however long it has waited', () => {

@@ -43,10 +43,21 @@ const doublingMs = 30 * 60_000;
 /** Of services, which do not end by themselves: each keeps a machine as long as so many jobs more. */
 const jobsPerService = 4;
 
+/** By slot: the score of a machine, which is the same for all tasks, and the generation that it is of. */
+const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
+
 /** Nodes that stay from 99 on, machines in use below 98, empty ones below 49. */
 function scoreAt(packed: Packed[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
   if (joinedMs === undefined) return 99 + bestFit.scoreSlot(packed, snapshot, slot) / 100;
+  let scores = remembered.get(snapshot);
+  if (!scores) remembered.set(snapshot, (scores = []));
+  const asOf = snapshot.generation[slot]!;
+  if (scores[slot]?.asOf !== asOf) scores[slot] = { asOf, score: machineScore(snapshot, slot, joinedMs) };
+  return scores[slot].score;
+}
+
+function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): number {
   const starts = jobStarts(snapshot, slot, joinedMs);
   if (starts.length === 0) return 49 - lateness(joinedMs);
   const firstMs = Math.min(...starts);
