@@ -19,6 +19,14 @@ export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
   return Type.Optional({ ...schema, default: value }) as unknown as S;
 }
 
+/** May be left out, and is there in every stored object: its default depends on other fields, so the strategy of its kind gives it. */
+export function alwaysGiven<S extends TSchema>(schema: S): S {
+  return Type.Optional(schema) as unknown as S;
+}
+
+/** Of a share that is more than nothing: `60%`. */
+export const sharePattern = '^[1-9][0-9]{0,3}%$';
+
 export function optional<S extends TSchema>(schema: S): TOptional<S> {
   return Type.Optional(schema) as TOptional<S>;
 }

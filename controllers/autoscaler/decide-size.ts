@@ -4,7 +4,7 @@
  */
 import { durationMs } from '../../api/kinds/human-duration.ts';
 import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts';
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/limits/metrics.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -41,18 +41,13 @@ export interface Size {
   conditions: Record<string, ScalingCondition>;
 }
 
-/** Where a job names no metric. */
-const usualCpu = '80%';
-
-/** As an autoscaler has them. A job of one task at most needs none. */
-export function metricsOf({ cpu, memory, perReplica = {}, max }: JobScale): MetricSpec[] {
-  const isSilent = cpu === undefined && memory === undefined && Object.keys(perReplica).length === 0;
-  const shares = { cpu: isSilent && max > 1 ? usualCpu : cpu, memory };
+/** As an autoscaler has them. */
+export function metricsOf(scale: JobScale): MetricSpec[] {
+  const { perReplica = {} } = scale;
   return [
-    ...Object.entries(shares).flatMap(([name, share]): MetricSpec[] => {
-      if (share === undefined) return [];
+    ...Object.entries(scaledShares(scale)).map(([name, share]): MetricSpec => {
       const target = { type: 'Utilization', averageUtilization: Number.parseInt(share, 10) } as const;
-      return [{ type: 'Resource', resource: { name, target } }];
+      return { type: 'Resource', resource: { name, target } };
     }),
     ...Object.entries(perReplica).map(([name, averageValue]): MetricSpec => {
       const target = { type: 'AverageValue', averageValue } as const;

@@ -2,7 +2,7 @@
  * Resources by whose use the number of a job's tasks is scaled. Their requests are what the use is measured against: if they
  * followed it, the two would chase each other.
  */
-import { sizedResources } from '../../api/kinds/jobs/sized-tasks.ts';
+import { scaledShares } from '../../api/kinds/jobs/job-state.ts';
 import { HorizontalPodAutoscaler, type Job } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -29,11 +29,6 @@ export function scaledBy(job: Job, { cache }: Pick<ReconcileContext, 'cache'>): 
     const measured = resource ?? containerResource;
     return measured?.target.type === 'Utilization' ? [measured.name] : [];
   });
-  return [...new Set([...scaledByItself(job), ...names])].sort();
-}
-
-function scaledByItself({ spec: { scale } }: Job): string[] {
-  if (!scale) return [];
-  const own = sizedResources.filter((name) => scale[name] !== undefined);
-  return own.length === 0 && !scale.perReplica ? ['cpu'] : own;
+  const own = job.spec.scale ? Object.keys(scaledShares(job.spec.scale)) : [];
+  return [...new Set([...own, ...names])].sort();
 }

@@ -7,13 +7,25 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
 import { durationError, durationMs } from '../human-duration.ts';
 import { behaviorCauses, behaviorShape } from '../scaling-behavior.ts';
-import { closedObject, count, list, optional, quantities, text, time, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  list,
+  optional,
+  quantities,
+  sharePattern,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 import { portReference } from '../tasks/task-probes.ts';
+import type { TemplateSpec } from '../tasks/task-spec.ts';
+import { scaledShares } from './job-state.ts';
 
 const share = (resource: string) =>
   optional(
     text(`How much ${resource} its tasks are to use on average, as a share of their requests: 60%.`, {
-      pattern: '^[1-9][0-9]{0,3}%$',
+      pattern: sharePattern,
     }),
   );
 
@@ -108,4 +120,35 @@ export function scaleCauses(scale: JobScale | undefined, path: string): Cause[] 
     }),
     ...behaviorCauses(behavior, `${path}.behavior`),
   ];
+}
+
+/** Metrics that its tasks will never have: the job would keep its size. */
+export function scaleWarnings(scale: JobScale | undefined, spec: TemplateSpec, path: string): string[] {
+  if (!scale) return [];
+  const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
+  const containers = [...spec.containers, ...sidecars];
+  const unrequested = Object.entries(scaledShares(scale)).flatMap(([resource, share]) =>
+    containers
+      .filter(({ resources }) => resources.requests?.[resource] === undefined)
+      .map(
+        ({ name }) =>
+          `${path}.${resource}: is ${share} of what tasks request, and container ${name} requests no ${resource}: the job cannot scale by it without a request in the template or from a LimitRange`,
+      ),
+  );
+  const problem = metricsPortProblem(scale, containers);
+  return [...unrequested, ...(problem ? [`${path}.metrics.port: ${problem}`] : [])];
+}
+
+function metricsPortProblem(
+  { perReplica = {}, metrics }: JobScale,
+  containers: TemplateSpec['containers'],
+): string | undefined {
+  const port = metrics?.port;
+  const ports = containers.flatMap(({ ports: own = [] }) => own);
+  if (Object.keys(perReplica).length === 0 || typeof port === 'number') return undefined;
+  if (port === undefined)
+    return ports.length > 0
+      ? undefined
+      : 'no container has a port: say where tasks tell the metrics of perReplica';
+  return ports.some(({ name }) => name === port) ? undefined : `no container has a port named ${port}`;
 }

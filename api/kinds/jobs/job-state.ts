@@ -20,6 +20,23 @@ interface BudgetSpec extends WantedCounts {
 /** Of the job: whether its size follows what its tasks use, and what keeps it from doing so. */
 export const scalingConditions = ['ScalingActive', 'ScalingLimited'];
 
+interface ScalingMetrics {
+  max: number;
+  cpu?: string;
+  memory?: string;
+  perReplica?: object;
+}
+
+/** Where a job names no metric. */
+const usualCpu = '80%';
+
+/** The shares of their requests that tasks are to use, by resource. A job of one task at most needs none. */
+export function scaledShares({ cpu, memory, perReplica = {}, max }: ScalingMetrics): Record<string, string> {
+  const named = { ...(cpu === undefined ? {} : { cpu }), ...(memory === undefined ? {} : { memory }) };
+  const isSilent = Object.keys({ ...named, ...perReplica }).length === 0;
+  return isSilent && max > 1 ? { cpu: usualCpu } : named;
+}
+
 interface DecidedCounts {
   nodes?: number;
   scale?: { replicas: number };

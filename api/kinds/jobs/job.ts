@@ -18,6 +18,7 @@ import { names, usualRunPolicy } from '../names.ts';
 import { gangCauses, gangShape } from '../placement/gang.ts';
 import { wholeBehavior } from '../scaling-behavior.ts';
 import {
+  alwaysGiven,
   closedObject,
   conditionsShape,
   count,
@@ -44,12 +45,12 @@ import {
   promotedTemplateAnnotation,
   reservationLabel,
 } from './job-labels.ts';
-import { scaleCauses, scaleShape, scaleStatusShape } from './job-scale.ts';
+import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
 import { recommendationShape, resourcesShape } from './job-sizing.ts';
 import { isFinished, isWorkQueue, readiness, usualBackoffLimit, wantedTasks } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
-import { sizingCauses } from './sizing-rules.ts';
+import { sizingCauses, sizingWarnings } from './sizing-rules.ts';
 import { identityCauses, identityShape } from './task-identity.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
@@ -83,12 +84,11 @@ const disconnectShape = closedObject(
 
 export const jobSpecShape = closedObject(
   {
-    type: withDefault(
+    type: alwaysGiven(
       oneOf(
         ['Service', 'PerNode', 'Batch'],
-        'Service keeps `replicas` tasks running, PerNode one on every node that fits its nodeSelector, affinity and tolerations. Batch runs `completions` tasks to success.',
+        'Service keeps `replicas` tasks running, PerNode one on every node that fits its nodeSelector, affinity and tolerations. Batch runs `completions` tasks to success. Default: Batch; with `scale`, Service.',
       ),
-      'Batch',
     ),
     replicas: optional(
       count('Service: how many tasks to keep running; with scale, how many to begin with. Default 1.', {
@@ -282,11 +282,13 @@ export const jobKind = defineKind<Job>({
 });
 
 /** `path`: where the spec stands in its object. */
-export function jobWarnings({ template }: Job['spec'], path: string): string[] {
+export function jobWarnings({ template, scale, resources }: Job['spec'], path: string): string[] {
   const { metadata, spec } = template;
   return [
     ...specWarnings(spec, `${path}.template.spec`),
     ...rateWarnings(metadata?.annotations, `${path}.template.metadata`, spec),
+    ...scaleWarnings(scale, spec, `${path}.scale`),
+    ...sizingWarnings(resources, `${path}.resources`),
   ];
 }
 
@@ -294,6 +296,7 @@ export function jobWarnings({ template }: Job['spec'], path: string): string[] {
 type WithSpec = Pick<Job, 'spec'>;
 
 export function defaultJob({ spec }: WithSpec): void {
+  spec.type ??= spec.scale ? 'Service' : 'Batch';
   if (spec.type === 'Service' && !spec.scale) spec.replicas ??= 1;
   if (spec.scale?.behavior) spec.scale.behavior = wholeBehavior(spec.scale.behavior);
   if (spec.type === 'Batch') {

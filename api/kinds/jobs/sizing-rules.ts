@@ -58,3 +58,22 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
   });
   return [...each, ...crossed];
 }
+
+/** No container starts in less. */
+const leastMemoryBytes = 1024 ** 2;
+
+/** A bound whose unit was forgotten: tasks would be given next to no memory. `path`: where the resources stand. */
+export function sizingWarnings(resources: JobResources | undefined, path: string): string[] {
+  if (!resources) return [];
+  const own = (resources.containers ?? []).map(({ max }, index) => ({
+    max,
+    at: `${path}.containers[${index}]`,
+  }));
+  return [{ max: resources.max, at: path }, ...own].flatMap(({ max, at }) =>
+    (resourceAmounts(max)['memory'] ?? leastMemoryBytes) < leastMemoryBytes
+      ? [
+          `${at}.max[memory]: ${max?.['memory']} is in bytes, and no container runs in so little: write Mi or Gi`,
+        ]
+      : [],
+  );
+}

@@ -2,8 +2,10 @@
  * What is wrong with an object, in Kubernetes' words: ajv's errors become causes with field paths, and
  * causes become one Invalid error.
  */
+
 import type { ErrorObject } from 'ajv';
 import type { AnyKind } from '../../kinds/define-kind.ts';
+import { sharePattern } from '../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { fieldPath, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -65,6 +67,7 @@ const typeNames: Record<string, string> = {
 
 function ruleOf({ keyword, params, parentSchema = {}, message = 'is not valid' }: ErrorObject): string {
   if (parentSchema['format'] === 'quantity') return 'must be a quantity such as 500m, 1.5, 64Mi or 2Gi';
+  if (parentSchema['pattern'] === sharePattern) return 'must be a percentage from 1% to 9999%, such as 60%';
   switch (keyword) {
     case 'type':
       return `must be ${[params['type']]

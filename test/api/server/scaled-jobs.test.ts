@@ -71,8 +71,9 @@ describe('a job that scales', () => {
     [{ min: 5, max: 2 }, 'spec.scale.min', 'must not exceed max, which is 2'],
     [{ max: 0 }, 'spec.scale.max', ''],
     [{}, 'spec.scale.max', ''],
-    [{ max: 2, cpu: '60' }, 'spec.scale.cpu', ''],
-    [{ max: 2, cpu: '0%' }, 'spec.scale.cpu', ''],
+    [{ max: 2, cpu: 60 }, 'spec.scale.cpu', 'such as 60%'],
+    [{ max: 2, cpu: '500m' }, 'spec.scale.cpu', 'such as 60%'],
+    [{ max: 2, memory: '0%' }, 'spec.scale.memory', 'must be a percentage from 1%'],
     [{ max: 2, perReplica: { rps: 0 } }, 'spec.scale.perReplica[rps]', 'must be greater than 0'],
     [{ max: 2, perReplica: { 'a b': 1 } }, 'spec.scale.perReplica[a b]', 'must have the name of a metric'],
     [{ max: 2, idleAfter: '1s' }, 'spec.scale.idleAfter', 'must be at least 10s'],
@@ -104,6 +105,15 @@ describe('a job that scales', () => {
       ...{ stabilizationWindowSeconds: 60, selectPolicy: 'Max' },
       policies: [{ type: 'Percent', value: 100, periodSeconds: 15 }],
     });
+  });
+
+  it('is a service without saying so, also when it scales no more', async () => {
+    const scale = { min: 1, max: 20, cpu: '60%', perReplica: { requests_per_second: 50 } };
+    const more = { type: undefined, resources: { mode: 'Auto', max: { memory: '2Gi' } } };
+    const { body } = await server.post(jobs, draft('untyped', scale, more));
+    expect(body.spec).toMatchObject({ type: 'Service', template: { spec: { restartPolicy: 'Always' } } });
+    const fixed = await server.mergePatch(`${jobs}/untyped`, { spec: { scale: null } });
+    expect(fixed.body.spec).toMatchObject({ type: 'Service', replicas: 1 });
   });
 
   it('is a service', async () => {

@@ -1,0 +1,40 @@
+/** What a job is told when it is written, of bounds and metrics that will not do what they seem to. */
+import { expect, test } from 'vitest';
+import { type Job, jobWarnings } from '../../../../api/kinds/jobs/job.ts';
+
+function warningsOf(more: object, container: object = {}): string[] {
+  const containers = [{ name: 'main', resources: {}, ...container }];
+  return jobWarnings({ ...more, template: { spec: { containers } } } as unknown as Job['spec'], 'spec');
+}
+
+const requesting = { resources: { requests: { cpu: '1' } } };
+
+test('a share of a resource that a container does not request is warned of, also the usual one', () => {
+  expect(warningsOf({ scale: { max: 3 } })).toEqual([
+    expect.stringMatching(/^spec\.scale\.cpu: is 80% of .* container main requests no cpu/),
+  ]);
+  expect(warningsOf({ scale: { max: 3, cpu: '60%', memory: '70%' } }, requesting)).toEqual([
+    expect.stringMatching(/^spec\.scale\.memory: is 70% of/),
+  ]);
+  expect(warningsOf({ scale: { max: 3 } }, requesting)).toEqual([]);
+  expect(warningsOf({ scale: { min: 0, max: 1 } })).toEqual([]);
+});
+
+test('metrics that there is no port to ask for are warned of', () => {
+  const told = (metrics?: object) => ({ scale: { max: 3, perReplica: { load: '1' }, metrics } });
+  const listening = { ports: [{ name: 'http', containerPort: 80 }] };
+  expect(warningsOf(told())).toEqual([expect.stringContaining('metrics.port: no container has a port:')]);
+  expect(warningsOf(told({ port: 'stats' }), listening)).toEqual([
+    'spec.scale.metrics.port: no container has a port named stats',
+  ]);
+  expect(warningsOf(told(), listening)).toEqual([]);
+  expect(warningsOf(told({ port: 'http' }), listening)).toEqual([]);
+  expect(warningsOf(told({ port: 9090 }))).toEqual([]);
+});
+
+test('a bound of memory without its unit is warned of', () => {
+  const containers = [{ name: 'main', max: { memory: '200' } }];
+  expect(warningsOf({ resources: { mode: 'Auto', max: { memory: '2Gi' }, containers } })).toEqual([
+    expect.stringMatching(/^spec\.resources\.containers\[0\]\.max\[memory\]: 200 is in bytes/),
+  ]);
+});
