@@ -7,6 +7,7 @@ import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts
 import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/limits/metrics.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { wholeBehavior } from '../../api/kinds/scaling-behavior.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseQuantity } from '../../api/meta/quantity.ts';
 import type { History } from './limits.ts';
@@ -83,7 +84,8 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
 
 function withinLimits({ job, metrics, answers, history, atMs }: SizeQuestion, current: number): Decision {
   const { min, max, behavior } = job.spec.scale!;
-  const limits = { minReplicas: Math.max(1, min), maxReplicas: max, ...(behavior ? { behavior } : {}) };
+  // Without any, Kubernetes goes on doubling for five minutes after one metric that jumped.
+  const limits = { minReplicas: Math.max(1, min), maxReplicas: max, behavior: wholeBehavior(behavior ?? {}) };
   if (metrics.length === 0) return { replicas: current, recommended: current, conditions: {} };
   return recommend({ limits, current, answers, history, atMs });
 }
@@ -150,13 +152,14 @@ function inDecimals(quantity: string): string {
   return String(Number((Number(parseQuantity(quantity).nano) / 1e9).toPrecision(3)));
 }
 
-/** `cpu was 84%, and is to be 60%`: of the metric that asks for most. */
+/** `cpu was 84%, and is to be 60%`: for more tasks, of the metric that asks for most; fewer are what all of them allow. */
 function reasonOf({ metrics, answers }: SizeQuestion, isMore: boolean): string {
+  const told = metrics.map((metric, index) => {
+    const { name, current = 'unknown', target } = shownMetric(metric, answers[index]);
+    return `${name} was ${current}, and is to be ${target}`;
+  });
   const asked = answers.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
-  const index = asked.indexOf(Math.max(...asked));
-  const { name, current = 'unknown', target } = shownMetric(metrics[index]!, answers[index]);
-  const told = `${name} was ${current}, and is to be ${target}`;
-  return isMore || metrics.length === 1 ? told : `no metric asked for more: ${told}`;
+  return isMore ? told[asked.indexOf(Math.max(...asked))]! : told.join('; ');
 }
 
 const unlimited = condition('False', 'DesiredWithinRange', 'it has as many tasks as it needs');

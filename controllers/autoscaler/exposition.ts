@@ -1,17 +1,18 @@
 /**
- * What a task tells of itself in the text format of Prometheus (also as OpenMetrics): by name, the sum over all labels.
+ * What a task tells of itself in the text format of Prometheus (also as OpenMetrics): by name, the value for each set of labels.
  * Pure. Lines that make no sense are passed over, and so are values that are no number.
  */
 
 export interface ToldMetric {
-  value: number;
+  /** By their labels, as they were written. */
+  series: Map<string, number>;
   /** It only grows, and means something as a rate. */
   isCounter: boolean;
 }
 
 const typeLine = /^#\s*TYPE\s+(\S+)\s+(\S+)/;
 /** Labels may hold anything in quotes. */
-const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)\s*(?:\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?\s+(\S+)/;
+const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)\s*(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?\s+(\S+)/;
 const partOfDistribution = /_(?:count|sum|bucket)$/;
 
 export function parseExposition(text: string): Map<string, ToldMetric> {
@@ -20,10 +21,11 @@ export function parseExposition(text: string): Map<string, ToldMetric> {
   for (const line of text.split('\n')) {
     const [, typed, type] = typeLine.exec(line) ?? [];
     if (typed !== undefined && type !== undefined) types.set(typed, type);
-    const [, name, number] = sampleLine.exec(line) ?? [];
+    const [, name, labels = '', number] = sampleLine.exec(line) ?? [];
     const value = Number(number);
     if (name === undefined || !Number.isFinite(value)) continue;
-    told.set(name, { value: value + (told.get(name)?.value ?? 0), isCounter: isCounter(name, types) });
+    const series = told.get(name)?.series ?? new Map<string, number>();
+    told.set(name, { series: series.set(labels, value), isCounter: isCounter(name, types) });
   }
   return told;
 }

@@ -1,6 +1,7 @@
 /**
  * Metrics that the tasks of a job tell themselves, asked for through the API server, which leads to the port of a task on
- * whichever node it is. Of counters the last value is remembered, and their rate is what counts.
+ * whichever node it is. Of counters the last values are remembered, and their rate is what counts. A metric is the sum over
+ * its labels; a task whose sum is below 0, or no number, has told nothing.
  */
 import type { JobScale } from '../../api/kinds/jobs/job-scale.ts';
 import type { MetricIdentifier } from '../../api/kinds/limits/metrics.ts';
@@ -15,8 +16,10 @@ import type { PodValues } from './metrics.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock' | 'signal' | 'key'>;
 
+type Series = ToldMetric['series'];
+
 interface Reading {
-  value: number;
+  series: Series;
   atMs: number;
   /** In a second; undefined until it was read twice. */
   rate?: number;
@@ -61,32 +64,41 @@ export class ToldMetrics {
     const uids = new Set(asked.map(({ metadata }) => metadata.uid));
     const readings = new Map([...before].filter(([id]) => uids.has(id.split(' ', 1)[0])));
     const values = new Map<string, number>();
-    let found = false;
+    let missing = 'no task tells it';
     for (const [task, metrics] of told) {
       const metric = findMetric(metrics, name);
       if (!metric) continue;
-      found = true;
       const id = `${task.metadata.uid} ${name}`;
-      const reading = metric.isCounter ? nextReading(before.get(id), metric.value, atMs) : undefined;
+      const reading = metric.isCounter ? nextReading(before.get(id), metric.series, atMs) : undefined;
       if (reading) readings.set(id, reading);
-      const value = reading ? reading.rate : metric.value;
-      if (value !== undefined) values.set(task.metadata.name, Math.max(0, value));
+      const value = reading ? reading.rate : sumOf([...metric.series.values()]);
+      if (value === undefined) missing = 'its rate is known when it has been read twice';
+      else if (value >= 0 && Number.isFinite(value)) values.set(task.metadata.name, value);
+      else missing = `${task.metadata.name} says that it is ${value}`;
     }
     this.#counters.set(key, readings);
     if (values.size > 0) return values;
-    const missing = found ? 'its rate is known when it has been read twice' : 'no task tells it';
     throw new ApiError('NotFound', failure ?? missing);
   }
 }
 
-/** A counter that fell began anew. */
-function nextReading(before: Reading | undefined, value: number, atMs: number): Reading {
-  if (!before) return { value, atMs };
+/**
+ * Each series counts by itself, as in Prometheus: one that fell began anew, and of one that comes or goes nobody knows how
+ * much it grew. In their sum either would look like a burst of all that was ever counted.
+ */
+function nextReading(before: Reading | undefined, series: Series, atMs: number): Reading {
+  if (!before) return { series, atMs };
   const passedMs = atMs - before.atMs;
   if (passedMs < leastPeriodMs) return before;
-  const grown = value < before.value ? value : value - before.value;
-  return { value, atMs, rate: (grown * 1000) / passedMs };
+  const grown = [...series].flatMap(([labels, value]) => {
+    const last = before.series.get(labels);
+    if (last === undefined) return [];
+    return [value < last ? value : value - last];
+  });
+  return { series, atMs, ...(grown.length === 0 ? {} : { rate: (sumOf(grown) * 1000) / passedMs }) };
 }
+
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
 interface Answers {
   told: ReadonlyMap<Task, ReadonlyMap<string, ToldMetric>>;

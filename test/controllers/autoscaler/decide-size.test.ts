@@ -91,6 +91,33 @@ describe('a job that scales', () => {
     expect([scale.replicas, conditions['ScalingLimited']?.reason]).toEqual([1, 'NobodyCouldWakeIt']);
   });
 
+  it('names all of its metrics when it shrinks', () => {
+    const current = { averageValue: '0' };
+    const quiet = {
+      ...asks(0),
+      status: { type: 'Pods', pods: { metric: { name: 'rps' }, current } } as const,
+    };
+    const job = jobOf({ max: 9, cpu: '80%', perReplica: { rps: '5' } }, { scale: { replicas: 4 } });
+    expect(decide(job, { answers: [asks(1, 3), quiet] }).scale.reason).toBe(
+      'cpu was 3%, and is to be 80%; rps was 0, and is to be 5',
+    );
+  });
+
+  it('takes one step for a metric that jumps once, and goes back after its window', () => {
+    const histories = new Histories();
+    const sizes = [2];
+    for (let round = 0; round < 25; round++) {
+      const [atMs, current] = [round * 15_000, sizes.at(-1)!];
+      const { scale, recommended } = decide(jobOf({ max: 100 }, { scale: { replicas: current } }), {
+        answers: [asks(round === 1 ? 1e9 : 2)],
+        ...{ history: histories.of('web', current, atMs), atMs },
+      });
+      histories.add('web', { recommended, change: scale.replicas - current, atMs });
+      if (scale.replicas !== current) sizes.push(scale.replicas);
+    }
+    expect(sizes).toEqual([2, 6, 2]);
+  });
+
   it('does not flap, whatever noise its metrics make, vanish or lie', () => {
     const noise = fc.oneof(
       fc.integer({ min: 1, max: 12 }),

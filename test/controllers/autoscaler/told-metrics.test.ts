@@ -6,7 +6,7 @@ import { findMetric, parseExposition } from '../../../controllers/autoscaler/exp
 import { ToldMetrics } from '../../../controllers/autoscaler/told-metrics.ts';
 
 describe('the text of Prometheus', () => {
-  it('is summed up over labels, whatever stands in them', () => {
+  it('has a value for each set of labels, whatever stands in them', () => {
     const told = parseExposition(
       [
         '# HELP http_requests_total All of them.',
@@ -19,10 +19,12 @@ describe('the text of Prometheus', () => {
         'odd +Inf',
       ].join('\r\n'),
     );
-    expect([...told]).toEqual([
-      ['http_requests_total', { value: 7, isCounter: true }],
-      ['queue_length', { value: 7, isCounter: false }],
-    ]);
+    expect([...told].map(([name, { series, isCounter }]) => [name, [...series.values()], isCounter])).toEqual(
+      [
+        ['http_requests_total', [3, 4], true],
+        ['queue_length', [7], false],
+      ],
+    );
   });
 
   it('knows a counter by its type, or by its name', () => {
@@ -31,33 +33,56 @@ describe('the text of Prometheus', () => {
     );
     const counters = [...told].filter(([, { isCounter }]) => isCounter).map(([name]) => name);
     expect(counters).toEqual(['work_total', 'took_count', 'jobs_total']);
-    expect(findMetric(told, 'jobs_per_second')?.value).toBe(3);
+    expect(findMetric(told, 'jobs_per_second')?.series.get('')).toBe(3);
     expect(findMetric(told, 'jobs_per_minute')).toBeUndefined();
   });
 });
 
-test('a counter counts as a rate, also when it began anew', async () => {
+/** What the metric is, or why nobody knows, when a task answers with these texts ten seconds apart. */
+async function valuesOf(name: string, answers: readonly string[]): Promise<unknown[]> {
   const [metrics, clock] = [new ToldMetrics(), new VirtualClock()];
   const tasks = [
     { metadata: { namespace: 'default', name: 'web-0-0', uid: 'u' }, status: { phase: 'Running' } },
   ];
-  const read = async (value: number | string): Promise<unknown> => {
+  const seen: unknown[] = [];
+  for (const answer of answers) {
     async function* stream() {
-      yield Buffer.from(`requests_total ${value}\n`);
+      yield Buffer.from(answer);
     }
     const context = { key: 'default/web', clock, signal: new AbortController().signal, client: { stream } };
     const reader = metrics.reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
-    return reader({ name: 'requests_per_second' }).then(
-      (values) => values.get('web-0-0'),
-      (error: Error) => error.message,
+    seen.push(
+      await reader({ name }).then(
+        (values) => values.get('web-0-0'),
+        (error: Error) => error.message,
+      ),
     );
-  };
-  const seen: unknown[] = [await read(100)];
-  for (const value of [250, 10, 'NaN', 25]) {
     await clock.advance(10_000);
-    seen.push(await read(value));
   }
-  expect(seen).toEqual(['its rate is known when it has been read twice', 15, 1, 'no task tells it', 0.75]);
+  return seen;
+}
+
+const readOnce = 'its rate is known when it has been read twice';
+
+test('a counter counts as a rate, also when it began anew', async () => {
+  const answers = [100, 250, 10, 'NaN', 25].map((value) => `requests_total ${value}`);
+  expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 15, 1, 'no task tells it', 0.75]);
+});
+
+test('a series of a counter that vanishes, returns or begins anew is no burst of requests', async () => {
+  const answers = [[1_000_000, 5000], [1_000_010, 5010], [1_000_020], [1_000_030, 5030], [1_000_040, 10]].map(
+    (workers) => workers.map((value, at) => `requests_total{worker="${at}"} ${value}`).join('\n'),
+  );
+  expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 2, 1, 1, 2]);
+});
+
+test('a gauge below 0 or beyond all numbers is unknown, and not a task without work', async () => {
+  const answers = ['load{a="1"} 3\nload{a="2"} 4', 'load -1', 'load{a="1"} 1e308\nload{a="2"} 1e308'];
+  expect(await valuesOf('load', answers)).toEqual([
+    7,
+    'web-0-0 says that it is -1',
+    'web-0-0 says that it is Infinity',
+  ]);
 });
 
 test('of a page that a task answers with in place of metrics, one line is told', async () => {
