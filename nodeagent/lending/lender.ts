@@ -77,6 +77,8 @@ export class Lender {
   readonly #clock: Clock;
   readonly #watch: Loop;
   readonly #saving: Loop;
+  /** From the clock that never jumps to the times of what was learnt. */
+  readonly #offsetMs: number;
   #learnt: Learnt;
   #before: MemoryView | undefined;
   #starvingSince: number | undefined;
@@ -85,6 +87,8 @@ export class Lender {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#learnt = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: nothing };
+    // Peaks fade only while somebody measures: not when the clock is set, nor while no agent runs.
+    this.#offsetMs = this.#learnt.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
     this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
@@ -121,7 +125,7 @@ export class Lender {
       endsPerDay: budget,
       onChange,
     } = this.#options;
-    const atMs = this.#clock.now();
+    const atMs = this.#clock.monotonicMs() + this.#offsetMs;
     const measured = new Map(usage.tasks().map((task) => [task.record.uid, task]));
     const live = records().filter((record) => !isOver(record));
     const owners = live.filter(isOwner).map((record) => ownerOf(record, measured.get(record.uid)));

@@ -9,6 +9,7 @@ import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { container, groupUsage, record, task } from '../../kit/nodeagent-objects.ts';
 
 const mebibyte = 1024 ** 2;
+const yearMs = 365 * 86_400_000;
 
 let directory: string;
 beforeEach(async () => {
@@ -103,6 +104,28 @@ describe('a lender', () => {
     expect((await node.open()).lender.reclaimable).toEqual(reclaimable);
     await writeFile(join(directory, 'lending.json'), '{"forecasts": {');
     expect((await node.open()).lender.reclaimable).toEqual({ cpu: '0', memory: '0' });
+  });
+
+  it.each([
+    ['the clock jumps a year ahead', async (node: LendingNode) => node.clock.jump(yearMs)],
+    ['the clock jumps a year back', async (node: LendingNode) => node.clock.jump(-yearMs)],
+    [
+      'its agent was away for a year',
+      async (node: LendingNode) => {
+        await node.lender.stop();
+        await node.clock.advance(yearMs);
+        await node.open();
+      },
+    ],
+  ])('lends no more of what an owner has just used when %s', async (_name, upset) => {
+    const node = await new LendingNode().open();
+    node.run('web', 200_000);
+    node.used['web'] = { memory: 700, cpu: 2700 };
+    await node.measureFor(10);
+    node.used['web'] = { memory: 10, cpu: 10 };
+    await upset(node);
+    await node.measureFor(1);
+    expect(node.lender.reclaimable).toEqual({ cpu: '0', memory: '0' });
   });
 
   it('ends lent tasks when an owner grows, one after the other, and no others', async () => {
