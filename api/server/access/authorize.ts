@@ -165,6 +165,8 @@ const ingressRules: readonly Rule[] = [
   { verbs: read, group: '', resources: ['services'] },
   { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
   { verbs: ['get'], group: '', resources: ['secrets'] },
+  // Their requests keep a job from having no tasks: verbs/scale.ts.
+  { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
 ];
 
 function nodeRules(name: string): readonly Rule[] {

@@ -78,8 +78,9 @@ export function readScale(
 
 /**
  * POST jobs/{name}/demand: somebody wants to reach the tasks of the job. Said by the agents of nodes whose tasks or users
- * connect to its services; the autoscaler makes of it that a job with `scale.min: 0` has a task, and keeps it. All that a
- * caller can choose is when, and of that the job remembers the last time, roughly. Throws ApiError NotFound.
+ * connect to its services, and by the proxies of ways in; the autoscaler makes of it that a job with `scale.min: 0` has a
+ * task, and keeps it. All that a caller can choose is when, and of that the job remembers the last time, roughly.
+ * Throws ApiError NotFound.
  */
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();

@@ -25,6 +25,13 @@ export interface DriverOptions {
   ownCertificate: string;
 }
 
+/** Of a backend; for TCP, its connections. */
+export interface Requests {
+  open: number;
+  /** Since the last reload. */
+  total: number;
+}
+
 const reloadTimeoutMs = 30_000;
 /** A master that is just starting a worker forgets that it was asked for another. */
 const askAgainMs = 5_000;
@@ -49,6 +56,28 @@ export class Driver {
   /** Whether some service is known under the name of a spare backend, which only a reload ends. */
   get isMakeshift(): boolean {
     return (this.#running?.aliases.size ?? 0) > 0;
+  }
+
+  /** Those of the routes that HAProxy has now. */
+  get backends(): string[] {
+    return [...(this.#running?.backends.keys() ?? [])];
+  }
+
+  /** By backend. Throws ApiError ServiceUnavailable when HAProxy does not answer. */
+  async requests(): Promise<Map<string, Requests>> {
+    // Of all proxies, the rows of backends.
+    const table = await this.#options.ask(this.#paths.worker, 'show stat -1 2 -1');
+    const counted = new Map<string, Requests>();
+    for (const row of table.split('\n')) {
+      const [name = '', , , , open, , , total] = row.split(',', 8);
+      counted.set(name, { open: Number(open), total: Number(total) });
+    }
+    return new Map(
+      this.backends.flatMap((backend) => {
+        const requests = counted.get(this.#running?.aliases.get(backend) ?? backend);
+        return requests ? [[backend, requests] as const] : [];
+      }),
+    );
   }
 
   /** Throws ApiError ServiceUnavailable when HAProxy does not answer, or not as it should: try again. */

@@ -10,6 +10,7 @@ import type { Client } from '../../../client/client.ts';
 import { type Change, Informer } from '../../../client/informer.ts';
 import type { Routes } from '../routes.ts';
 import { isOnlyReport } from '../summary.ts';
+import { Demand } from './demand.ts';
 import type { Driver } from './driver.ts';
 import { FollowedSecrets } from './followed-secrets.ts';
 
@@ -40,7 +41,7 @@ export type Informing = Pick<FollowerOptions, 'client' | 'clock' | 'logger'>;
 
 export interface FollowerOptions {
   client: Client;
-  driver: Pick<Driver, 'apply' | 'removeLeft' | 'isMakeshift'>;
+  driver: Pick<Driver, 'apply' | 'removeLeft' | 'isMakeshift' | 'backends' | 'requests'>;
   clock: Clock;
   logger: Logger;
   source: RouteSource;
@@ -49,6 +50,8 @@ export interface FollowerOptions {
 /** Changes of one `apply` come together. */
 const gatherMs = 20;
 const tidyMs = 5_000;
+/** Well below the shortest `idleAfter` of a job. */
+const demandMs = 3_000;
 /** Services keep the name of a spare backend so long at most, in logs and metrics. */
 const makeshiftMs = 30_000;
 
@@ -59,12 +62,13 @@ export class Follower {
   readonly #secrets: FollowedSecrets;
   readonly #informers: readonly Informed[];
   readonly #loop: Loop;
+  readonly #demand: Loop;
   #isChanged = true;
   #tidiedMs = 0;
   #authority: string | undefined;
 
   constructor(options: FollowerOptions) {
-    const { client, clock, logger, source } = options;
+    const { client, clock, logger, source, driver } = options;
     this.#options = options;
     const wake = (): void => {
       this.#isChanged = true;
@@ -87,6 +91,14 @@ export class Follower {
       clock,
       logger,
     });
+    const demand = new Demand({ client, driver, service: (key) => this.#services.cache.get(key) });
+    this.#demand = new Loop({
+      name: 'demand',
+      step: () => demand.look(),
+      intervalMs: demandMs,
+      clock,
+      logger,
+    });
     for (const informer of this.#informers) informer.onChange((change) => isOnlyReport(change) || wake());
   }
 
@@ -96,10 +108,11 @@ export class Follower {
     await Promise.all(this.#informers.map((informer) => informer.whenSynced()));
     this.#secrets.start();
     this.#loop.start();
+    this.#demand.start();
   }
 
   async stop(): Promise<void> {
-    await this.#loop.stop();
+    await Promise.all([this.#loop.stop(), this.#demand.stop()]);
     await this.#secrets.stop();
     await Promise.all(this.#informers.map((informer) => informer.stop()));
   }
