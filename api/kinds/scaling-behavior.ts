@@ -1,19 +1,8 @@
 /** How fast a workload may be scaled, and for how long the past counts: in autoscalers, and in jobs that scale by themselves. */
 import type { Cause } from '../meta/api-error.ts';
 import { requiredValue } from './causes.ts';
+import type { ScalingBehavior, ScalingRules } from './scaling-rules.ts';
 import { closedObject, count, list, oneOf, optional, quantity } from './shapes.ts';
-
-export interface ScalingRules {
-  stabilizationWindowSeconds?: number;
-  selectPolicy?: 'Max' | 'Min' | 'Disabled';
-  policies?: { type: 'Pods' | 'Percent'; value: number; periodSeconds: number }[];
-  tolerance?: string;
-}
-
-export interface ScalingBehavior {
-  scaleUp?: ScalingRules;
-  scaleDown?: ScalingRules;
-}
 
 const policyShape = closedObject({
   type: oneOf(['Pods', 'Percent'], 'Whether value is a number of tasks, or a percentage of those there are.'),
@@ -42,24 +31,6 @@ export const behaviorShape = closedObject(
   { scaleUp: rulesShape('up'), scaleDown: rulesShape('down') },
   { description: "How fast the number of tasks changes, as in Kubernetes' HorizontalPodAutoscaler." },
 );
-
-const percentRule = { type: 'Percent', value: 100, periodSeconds: 15 } as const;
-const defaultRules = {
-  scaleUp: {
-    stabilizationWindowSeconds: 0,
-    selectPolicy: 'Max',
-    policies: [{ type: 'Pods', value: 4, periodSeconds: 15 }, percentRule],
-  },
-  scaleDown: { selectPolicy: 'Max', policies: [percentRule] },
-} satisfies ScalingBehavior;
-
-/** With what is not said. */
-export function wholeBehavior({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
-  return {
-    scaleUp: { ...defaultRules.scaleUp, ...scaleUp },
-    scaleDown: { ...defaultRules.scaleDown, ...scaleDown },
-  };
-}
 
 /** `path`: where the whole one stands in its object. */
 export function behaviorCauses(behavior: ScalingBehavior | undefined, path: string): Cause[] {

@@ -7,7 +7,7 @@ import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts
 import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/limits/metrics.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { wholeBehavior } from '../../api/kinds/scaling-behavior.ts';
+import { wholeBehavior } from '../../api/kinds/scaling-rules.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseQuantity } from '../../api/meta/quantity.ts';
 import type { History } from './limits.ts';

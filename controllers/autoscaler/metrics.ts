@@ -11,7 +11,7 @@ import type {
 } from '../../api/kinds/limits/metrics.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import type { ScalingBehavior } from '../../api/kinds/scaling-behavior.ts';
+import type { ScalingBehavior } from '../../api/kinds/scaling-rules.ts';
 import { ApiError, asApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';

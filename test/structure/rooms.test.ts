@@ -41,6 +41,7 @@ const orders: Record<string, readonly string[]> = {
     'placement alarms',
     'newer-event',
     'scaling-behavior',
+    'scaling-rules',
     'custom nodes event projected-credentials task-identity',
     'define-kind selector-rules shapes formats causes human-duration',
     'names',

@@ -16,7 +16,7 @@ import { notifyCauses } from '../alarms/notify-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, usualRunPolicy } from '../names.ts';
 import { gangCauses, gangShape } from '../placement/gang.ts';
-import { wholeBehavior } from '../scaling-behavior.ts';
+import { wholeBehavior } from '../scaling-rules.ts';
 import {
   alwaysGiven,
   closedObject,

@@ -9,7 +9,8 @@ import { forbidden, requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { kindShape } from '../messages/message-shape.ts';
 import { names } from '../names.ts';
-import { behaviorCauses, type ScalingBehavior, wholeBehavior } from '../scaling-behavior.ts';
+import { behaviorCauses } from '../scaling-behavior.ts';
+import { type ScalingBehavior, wholeBehavior } from '../scaling-rules.ts';
 import {
   type MetricSpec,
   type MetricStatus,

@@ -1,0 +1,31 @@
+/** How fast a workload is scaled where it does not say, as Kubernetes documents it. Loads no schema. */
+
+export interface ScalingRules {
+  stabilizationWindowSeconds?: number;
+  selectPolicy?: 'Max' | 'Min' | 'Disabled';
+  policies?: { type: 'Pods' | 'Percent'; value: number; periodSeconds: number }[];
+  tolerance?: string;
+}
+
+export interface ScalingBehavior {
+  scaleUp?: ScalingRules;
+  scaleDown?: ScalingRules;
+}
+
+const percentRule = { type: 'Percent', value: 100, periodSeconds: 15 } as const;
+const defaultRules = {
+  scaleUp: {
+    stabilizationWindowSeconds: 0,
+    selectPolicy: 'Max',
+    policies: [{ type: 'Pods', value: 4, periodSeconds: 15 }, percentRule],
+  },
+  scaleDown: { selectPolicy: 'Max', policies: [percentRule] },
+} satisfies ScalingBehavior;
+
+/** With what is not said. */
+export function wholeBehavior({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
+  return {
+    scaleUp: { ...defaultRules.scaleUp, ...scaleUp },
+    scaleDown: { ...defaultRules.scaleDown, ...scaleDown },
+  };
+}
