@@ -12,6 +12,7 @@ import type { MovingTools } from '../cell-trial.ts';
 import { ClusterState } from '../cluster-state.ts';
 import { schedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
+import { lentForm } from '../core/lent-form.ts';
 import type { Relaxation } from '../core/plugin.ts';
 import { Profile } from '../core/profile.ts';
 import { type Decision, type RankedNode, rankNodes, scheduleTask } from '../core/schedule.ts';
@@ -25,6 +26,8 @@ export interface Assumption {
   nodes?: readonly Node[];
   /** Tasks of the cell that would be over. */
   ended?: readonly Task[];
+  /** It is tried on lent room, if it may go there, instead of room of its own. */
+  lent?: true;
 }
 
 export class ForkedCell {
@@ -81,7 +84,10 @@ export class ForkedCell {
     for (const node of nodes) this.#state.setNode(node);
     for (const { metadata } of ended) this.#state.removeTask(metadata.uid ?? '');
     try {
-      return scheduleTask(this.#profile, this.#state.snapshot, schedulingTask(asked));
+      const { snapshot } = this.#state;
+      const own = schedulingTask(asked);
+      const guest = assumptions.some(({ lent }) => lent) ? lentForm(own, snapshot) : undefined;
+      return scheduleTask(this.#profile, snapshot, guest ?? own);
     } finally {
       for (const one of ended) this.#state.setTask(one);
       for (const { metadata } of nodes) this.#restore(metadata.name);

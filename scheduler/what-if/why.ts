@@ -8,6 +8,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import type { Explanation } from '../core/explain.ts';
 import type { Counterfactual, Idea, IdeaKind } from './counterfactual.ts';
 import type { ForkedCell } from './forked-cell.ts';
+import { lendingIdeas } from './lending-ideas.ts';
 import { nodeIdeas } from './node-ideas.ts';
 import { demandIdeas, requestIdeas } from './task-ideas.ts';
 
@@ -24,7 +25,7 @@ export function whyPending(cell: ForkedCell, task: Task): Why {
   const decision = cell.decide(task);
   if (decision.node !== undefined) return { fits: true, node: decision.node };
   const { explanation } = decision;
-  const ideas = capped([...demandIdeas(cell, task), ...nodeIdeas(cell, task)]);
+  const ideas = capped([...demandIdeas(cell, task), ...lendingIdeas(cell, task), ...nodeIdeas(cell, task)]);
   const alone = working(cell, task, [
     ...requestIdeas(cell, task).map((idea) => [idea]),
     ...ideas.map((idea) => [idea]),

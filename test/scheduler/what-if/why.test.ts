@@ -48,6 +48,25 @@ describe('why', () => {
     ]);
   });
 
+  it('who waits for lent room is told how much is lent, and who refuses it that there is some', () => {
+    const lending = (reclaimable: Record<string, string>): CellWords => ({
+      nodes: { n1: { ...small, reclaimable } },
+      running: { a: { nodeName: 'n1', priority: 200_000, requests: { cpu: '2', memory: '4Gi' } } },
+    });
+    const batch = { job: 'crunch', requests: { cpu: '1', memory: '1Gi' } };
+    const [little, much] = [lending({ cpu: '1200m', memory: '0' }), lending({ cpu: '1', memory: '2Gi' })];
+    const added = 'if one more node like n1 came: n1-more';
+    expect(texts(ask(little, batch))).toEqual([
+      'if node n1 lent more of what production reserves (now cpu 1200m, memory 0): n1',
+      added,
+    ]);
+    expect(texts(ask(much, { ...batch, lentRoom: 'Never' }))).toEqual([
+      'if it took lent room (lentRoom: Allowed): n1',
+      added,
+    ]);
+    expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
+  });
+
   it('what is short of two resources on every node is told both', () => {
     expect(texts(ask({ nodes: { n1: small } }, { requests: { cpu: '3', memory: '8Gi' } }))).toEqual([
       'if it asked for cpu <= 2 and memory <= 4Gi: n1',
