@@ -126,6 +126,8 @@ export function statusCell({ metadata, spec, status }: Task): string {
   ]);
   const reason = reasons.find((word) => word !== undefined && word !== 'Completed');
   if (status.phase === 'Succeeded') return 'Succeeded';
+  // Containers that are ended for a reason of the node's know only that they were killed.
+  if (reason === 'Error' && status.phase === 'Failed') return status.reason ?? reason;
   if (reason) return reason;
   if (spec.reservation !== undefined && spec.nodeName !== undefined) return 'Reserved';
   if (status.phase === 'Pending') return spec.nodeName === undefined ? pendingCell(spec) : 'Starting';

@@ -78,10 +78,10 @@ function ofTask(
   const queue = labels?.[queueLabel];
   const { nodeName, job } = task.spec;
   if (nodeName === undefined) return undefined;
-  const { containerStatuses = [] } = (next?.status ?? task.status) as Task['status'];
+  const { containerStatuses = [], reason } = (next?.status ?? task.status) as Task['status'];
   const exits = containerStatuses.flatMap(({ state }) => state?.terminated ?? []);
   const failed = exits.find(({ exitCode }) => exitCode !== 0);
-  const how = failed ? `${failed.reason ?? 'Error'}, exit code ${failed.exitCode}` : undefined;
+  const how = failed ? `${reason ?? failed.reason ?? 'Error'}, exit code ${failed.exitCode}` : undefined;
   const { startTime } = task.status;
   return {
     ...{ time: timestamp(nowMs), kind: names.Task.kind, namespace, name, what: 'Ended', node: nodeName },

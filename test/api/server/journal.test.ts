@@ -99,6 +99,16 @@ it('understands events and pods in all their forms', async () => {
   ]);
 });
 
+it('says why a node ended a task, where its containers know only that they were killed', async () => {
+  await server.post(tasks, taskDraft('guest'));
+  await server.post(`${tasks}/guest/binding`, { target: { name: 'n1' } });
+  const state = { terminated: { exitCode: 137, reason: 'Error' } };
+  const containerStatuses = [{ name: 'main', ready: false, restartCount: 0, state }];
+  const status = { phase: 'Failed', reason: 'RoomReclaimed', containerStatuses };
+  await server.mergePatch(`${tasks}/guest/status`, { status });
+  expect(await journal('&name=guest')).toMatchObject([{ message: 'Failed: RoomReclaimed, exit code 137' }]);
+});
+
 it('is for those who may list events', async () => {
   const user = { name: 'eve', groups: ['system:authenticated'] };
   expect((await server.get('/journal?from=0', { user })).status).toBe(403);

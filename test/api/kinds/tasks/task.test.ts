@@ -112,6 +112,24 @@ describe('a task', () => {
       ),
       'CrashLoopBackOff',
     ],
+    [
+      'was killed to give back lent room',
+      task(
+        { nodeName: 'n1' },
+        {
+          ...{ phase: 'Failed', reason: 'RoomReclaimed' },
+          containerStatuses: [
+            {
+              name: 'main',
+              ready: false,
+              restartCount: 0,
+              state: { terminated: { exitCode: 137, reason: 'Error' } },
+            },
+          ],
+        },
+      ),
+      'RoomReclaimed',
+    ],
     ['has scheduling gates', task({ schedulingGates: [{ name: 'quota' }] }), 'SchedulingGated'],
     ['is lost', task({ nodeName: 'n1' }, { phase: 'Unknown', reason: 'NodeLost' }), 'NodeLost'],
     [
