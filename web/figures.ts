@@ -5,7 +5,12 @@ import type { Job, Node, Queue, Task } from '../api/kinds/resources.ts';
 import { whyNotRunning } from '../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
-import { formatAmount, type ResourceAmounts, resourceAmounts } from '../api/meta/quantity.ts';
+import {
+  formatAmount,
+  type ResourceAmounts,
+  type ResourceList,
+  resourceAmounts,
+} from '../api/meta/quantity.ts';
 
 export interface Segment {
   /** Also the name of its colour. */
@@ -50,6 +55,11 @@ export function nodeState({ spec, status }: Node): 'ready' | 'cordoned' | 'lost'
   return spec.unschedulable ? 'cordoned' : 'ready';
 }
 
+export interface NodeMetrics {
+  metadata: { name: string };
+  usage: ResourceList;
+}
+
 export interface Fullness {
   resource: string;
   /** 0 to 1. */
@@ -77,10 +87,14 @@ export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>):
   });
 }
 
-/** Of what a node has, how much its tasks have asked for, and of that are expected to use; and of what it lends. */
+/**
+ * Of what a node has, how much its tasks have asked for, and of that are expected to use; and of what it lends.
+ * `used`: what is in use now, on lent room as well.
+ */
 export function nodeFullness(
   status: Node['status'],
   tasks: readonly Pick<Task, 'metadata' | 'spec'>[],
+  used: ResourceAmounts = {},
 ): Fullness[] {
   const taken = takenRoom(tasks);
   const expected: ResourceAmounts = status.reclaimable ? expectedUseOf(taken, status) : {};
@@ -89,7 +103,8 @@ export function nodeFullness(
     const use = expected[resource];
     const forecast =
       use === undefined ? '' : `, of which ${shownAmount(resource, use)} is expected to be used`;
-    const text = `${shownAmount(resource, requested)} of ${shownAmount(resource, all)}${forecast}`;
+    const now = used[resource] === undefined ? '' : `; ${shownAmount(resource, used[resource])} is in use`;
+    const text = `${shownAmount(resource, requested)} of ${shownAmount(resource, all)}${forecast}${now}`;
     const marks = use === undefined || all === 0 ? {} : { marks: [use / all] };
     return { resource, part: all === 0 ? 0 : requested / all, ...marks, text };
   });

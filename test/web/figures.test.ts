@@ -55,3 +55,12 @@ test('a node is as full as its tasks have asked for; bytes are told as people re
   ]);
   expect(requestsText(asking.spec)).toBe('cpu 500m, memory 1.5 GiB');
 });
+
+test('a node tells what is reserved, what of that is expected to be used, and what is in use', () => {
+  const containers = [{ name: 'main', resources: { requests: { cpu: '1500m' } } }];
+  const status = { allocatable: { cpu: '2' }, reclaimable: { cpu: '1200m' } };
+  expect(nodeFullness(status, [task({}, { containers })], { cpu: 277 }).map(({ text }) => text)).toEqual([
+    '1500m of 2, of which 300m is expected to be used; 277m is in use',
+    '0 of 1200m',
+  ]);
+});

@@ -1,8 +1,9 @@
 /** One node: how it is, what is set aside on it, and for whom. */
 import type { Node, Task } from '../../api/kinds/resources.ts';
+import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { Actions } from '../actions.tsx';
 import { FullnessBar } from '../bars.tsx';
-import { nodeFullness, requestsText } from '../figures.ts';
+import { type NodeMetrics, nodeFullness, requestsText } from '../figures.ts';
 import { Answer, Table, TaskName } from '../parts.tsx';
 import { Past } from '../past/past.tsx';
 import { usePolled, usePolledList } from '../polled.ts';
@@ -11,6 +12,10 @@ export function NodePage({ name }: { name: string }) {
   const node = usePolled<Node>(`/api/v1/nodes/${name}`);
   const fieldSelector = `spec.nodeName=${name},status.phase!=Succeeded,status.phase!=Failed`;
   const tasks = usePolledList<Task>('/apis/gantry.dev/v1/tasks', { fieldSelector, limit: '0' });
+  const metrics = usePolledList<NodeMetrics>('/apis/metrics.k8s.io/v1beta1/nodes', {
+    fieldSelector: `metadata.name=${name}`,
+  });
+  const used = resourceAmounts(metrics.data?.items[0]?.usage);
   return (
     <>
       <h1>{name}</h1>
@@ -22,7 +27,7 @@ export function NodePage({ name }: { name: string }) {
               {({ items }) => (
                 <Table
                   head={['Resource', 'Requested', '']}
-                  rows={nodeFullness(status, items).map((fullness) => (
+                  rows={nodeFullness(status, items, used).map((fullness) => (
                     <tr key={fullness.resource}>
                       <td>{fullness.resource}</td>
                       <td>

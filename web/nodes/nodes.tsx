@@ -4,10 +4,10 @@
  * This room: machines in the dashboard.
  */
 import type { Node } from '../../api/kinds/resources.ts';
-import { type ResourceAmounts, type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
+import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import { addressOf } from '../address.ts';
 import { FullnessBar, percent } from '../bars.tsx';
-import { nodeState } from '../figures.ts';
+import { type NodeMetrics, nodeState } from '../figures.ts';
 import { Answer } from '../parts.tsx';
 import { usePolledList } from '../polled.ts';
 import { NodeMap } from './node-map.tsx';
@@ -20,11 +20,6 @@ const properties = [
   ...['labels', ...Object.values(placeLabels), 'spec', 'unschedulable'],
   ...['status', 'conditions', 'type', 'allocatable', 'cpu', 'memory'],
 ];
-
-interface NodeMetrics {
-  metadata: { name: string };
-  usage: ResourceList;
-}
 
 export function Nodes() {
   const nodes = usePolledList<Node>('/api/v1/nodes', { limit: '0' }, { everyMs, properties });
