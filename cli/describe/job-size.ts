@@ -18,11 +18,12 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
       ],
     }),
   );
-  const { since, enoughSince } = recommendation;
+  const { since, enoughSince, scaledBy } = recommendation;
   return optionalSection('Right size', [
     ...line('Mode', sizingOf(job)?.mode ?? 'Recommend'),
     ...line('Watched since', moment(since, nowMs)),
     ...line('Enough evidence', moment(enoughSince, nowMs) ?? 'not yet'),
+    ...line('Stays as it is', scaledBy && `${scaledBy.join(' and ')}: the number of tasks follows the use`),
     ...optionalSection('Containers', containers),
   ]);
 }

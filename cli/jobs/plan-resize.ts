@@ -15,7 +15,15 @@ import { checkName } from '../objects/target.ts';
 import { age } from '../output/age.ts';
 import { formatTable } from '../output/table.ts';
 import type { Session } from '../session.ts';
-import { type Gain, isMeasured, isWorking, resizeGains, totalOf, workloadName } from './resize-gains.ts';
+import {
+  type Gain,
+  isMeasured,
+  isWorking,
+  resizeGains,
+  scaledBy,
+  totalOf,
+  workloadName,
+} from './resize-gains.ts';
 
 export interface PlanResizeOptions {
   names: readonly string[];
@@ -87,18 +95,31 @@ interface Findings {
 }
 
 function summaryOf({ gains, cell, jobs, unmeasured }: Findings): string {
-  const total = totalOf(gains);
-  const parts = ['cpu', 'memory'].map((name) => {
-    const share = cell[name] ? ` (${Math.round((100 * (total[name] ?? 0)) / cell[name])}% of the cell)` : '';
-    return `${amountText(name, total[name])} of ${name}${share}`;
-  });
   const fitting = jobs.filter((job) => isWorking(job) && isMeasured(job)).length - gains.length;
   const lines = [
-    ...(gains.length > 0 ? [`\nTogether that frees ${parts.join(' and ')}.`] : []),
+    ...(gains.length > 0 ? [`\nTogether that ${totalText(totalOf(gains), cell)}.`] : []),
+    ...jobs
+      .filter((job) => isWorking(job) && scaledBy(job).length > 0)
+      .map(
+        (job) =>
+          `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')}: the number of its tasks follows the use.`,
+      ),
     ...(fitting > 0 ? [`${counted(fitting)} the right size.`] : []),
     ...(unmeasured.length > 0 ? [`Nothing is known yet of ${unmeasured.map(workloadName).join(', ')}.`] : []),
   ];
   return lines.length === 0 ? 'No jobs have tasks here.\n' : `${lines.join('\n')}\n`;
+}
+
+/** `frees 1180m of cpu (12% of the cell) and takes 32Mi of memory (0% of the cell)`. */
+function totalText(total: ResourceAmounts, cell: ResourceAmounts): string {
+  const verbOf = (name: string): string => ((total[name] ?? 0) < 0 ? 'takes' : 'frees');
+  const [cpu, memory] = ['cpu', 'memory'].map((name) => {
+    const amount = Math.abs(total[name] ?? 0);
+    const share = cell[name] ? ` (${Math.round((100 * amount) / cell[name])}% of the cell)` : '';
+    return `${amountText(name, amount)} of ${name}${share}`;
+  });
+  const then = verbOf('cpu') === verbOf('memory') ? '' : `${verbOf('memory')} `;
+  return `${verbOf('cpu')} ${cpu} and ${then}${memory}`;
 }
 
 const counted = (count: number): string => (count === 1 ? '1 job has' : `${count} jobs have`);
@@ -120,6 +141,7 @@ function asJson(gains: readonly Gain[], { cell, unmeasured }: Pick<Findings, 'ce
       ...{ namespace: job.metadata.namespace, name: job.metadata.name, workload: name, tasks },
       ...{ requests: resourceList(requests), target: resourceList(target), frees: signed(frees) },
       ...{ share, mode: sizingOf(job)?.mode ?? 'Recommend' },
+      scaledBy: scaledBy(job),
       since: job.status.recommendation?.since,
       enoughSince: job.status.recommendation?.enoughSince,
     })),

@@ -37,6 +37,9 @@ export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Gain[]
 
 export const isMeasured = ({ status }: Job): boolean => status.recommendation !== undefined;
 
+/** Resources whose use sets the number of its tasks: smaller requests would make more tasks, and free nothing. */
+export const scaledBy = ({ status }: Job): readonly string[] => status.recommendation?.scaledBy ?? [];
+
 /** Whether it has tasks to speak of. */
 export const isWorking = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
 
@@ -55,7 +58,10 @@ export function totalOf(gains: readonly Gain[]): ResourceAmounts {
 function gainOf(job: Job, cell: ResourceAmounts): Gain {
   const spec = sizedSpec(job, job.spec.template.spec);
   const targets = new Map(job.status.recommendation?.containers.map(({ name, target }) => [name, target]));
-  const needed = withSizes(spec, ({ name }) => resourceAmounts(targets.get(name)));
+  const needed = withSizes(spec, ({ name }) => {
+    const amounts = Object.entries(resourceAmounts(targets.get(name)));
+    return Object.fromEntries(amounts.filter(([resource]) => !scaledBy(job).includes(resource)));
+  });
   const [requests, target] = [requestsOf(spec), requestsOf(needed)];
   const tasks = isFinished(job) ? 0 : (job.status.replicas ?? 0);
   const frees: ResourceAmounts = {};

@@ -7,6 +7,7 @@ import type { SizingPlan } from './decide.ts';
 
 const recommended = 'RecommendationProvided';
 const sized = 'RightSized';
+const scaledReason = 'ScaledByUse';
 
 export interface Progress {
   plan: SizingPlan;
@@ -14,7 +15,7 @@ export interface Progress {
   refusal: string | undefined;
 }
 
-/** Only of jobs that ask for it. A job whose words alone would change keeps the old ones. */
+/** Only of jobs that ask for it. A job whose words alone would change keeps the old ones, unless they name what it scales by. */
 export function withSizing(
   job: Job,
   { plan, refusal }: Progress,
@@ -32,7 +33,10 @@ export function withSizing(
   ];
   return wanted.reduce((conditions, next) => {
     const known = conditionOf(conditions, next.type);
-    const isSame = known?.status === next.status && known.reason === next.reason;
+    const isSame =
+      known?.status === next.status &&
+      known.reason === next.reason &&
+      (next.reason !== scaledReason || known.message === next.message);
     return isSame ? conditions : withCondition(conditions, next, nowMs);
   }, status.conditions);
 }
@@ -54,7 +58,10 @@ function recommendedCondition({ status: { recommendation } }: Job): NewCondition
 function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | undefined): NewCondition {
   const type = sized;
   if (refusal !== undefined) return { type, status: 'False', reason: 'Refused', message: refusal };
-  const capped = (job.status.recommendation?.containers ?? []).filter(({ uncappedTarget }) => uncappedTarget);
+  const { containers = [], scaledBy = [] } = job.status.recommendation ?? {};
+  const capped = containers.filter(({ uncappedTarget = {} }) =>
+    Object.keys(uncappedTarget).some((resource) => !scaledBy.includes(resource)),
+  );
   if (waiting.length > 0) {
     const why = whyNoStandIn(job);
     const next = why === undefined ? 'If that lasts, they move.' : `They cannot move: ${why}.`;
@@ -65,6 +72,10 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
     const names = capped.map(({ name }) => name).join(', ');
     const message = `The bounds of spec.resources or the largest node keep ${names} from the size it needs.`;
     return { type, status: 'False', reason: 'OutOfBounds', message };
+  }
+  if (scaledBy.length > 0) {
+    const message = `Tasks keep the template's ${scaledBy.join(' and ')}, as their number follows the use; of the rest they request what their work needs.`;
+    return { type, status: 'True', reason: scaledReason, message };
   }
   return { type, status: 'True', reason: 'FollowsUse', message: 'Tasks request what their work needs.' };
 }

@@ -80,3 +80,20 @@ it('takes jobs by their names or those of their workloads', async () => {
 it('describe tells of the recommendation', async () => {
   expect((await line.gantry('describe job small')).out).toMatch(/Right size:\n.*Mode: +Recommend\n/);
 });
+
+it('says what more is needed, and recommends no other request of what a job is scaled by', async () => {
+  expect((await line.gantry('plan resize small')).out).toContain(
+    'Together that takes 200m of cpu (2% of the cell) and 128Mi of memory (1% of the cell).',
+  );
+  const key = { namespace: 'default', name: 'small' };
+  const body = { status: { recommendation: { scaledBy: ['cpu'] } } };
+  await line.cluster.client.patch(Job, key, { type: 'merge', body }, { subresource: 'status' });
+  expect((await line.gantry('plan resize small')).out.split('\n').slice(1)).toEqual([
+    'job/small   2       100m → 100m   64Mi → 128Mi   0, -128Mi   Recommend   7d, too short',
+    '',
+    'Together that frees 0 of cpu (0% of the cell) and takes 128Mi of memory (1% of the cell).',
+    'job/small keeps its cpu: the number of its tasks follows the use.',
+    '',
+  ]);
+  expect((await line.gantry('describe job small')).out).toMatch(/Stays as it is: +cpu: /);
+});
