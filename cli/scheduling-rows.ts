@@ -11,6 +11,7 @@ export const schedulingRows: readonly CommandRow[] = [
     flags: [{ flags: '-o, --output <form>', description: 'json' }, profile],
     examples: `  gantry why task/huge-0-0
   gantry why job/huge                      its first pending task
+  gantry why hpa/shop                      why its workload has so many tasks; job/web, of one with a scale
   gantry why reservation/night             whether its room is kept; nodepool/big: why it has so many machines
   gantry why connection web db 5432        whether network policies let web connect to db, and which rule decides`,
     load: async () => (await import('./commands/why.ts')).why,

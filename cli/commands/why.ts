@@ -1,17 +1,18 @@
 /** `gantry why`: why a task is pending, a job waits in its queue or has the size it has, a node pool its machines, or a task does not reach another, and what would change that. Handed on to the code that can run the scheduler. */
-import { Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
+import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../api/meta/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
+import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { whyPool } from '../nodes/pool-why.ts';
 import { whyReservation } from '../nodes/reservation-why.ts';
 import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { whyConnection } from '../tasks/connection-why.ts';
-import { taskNamed } from '../tasks/task-name.ts';
+import { isTaskKind, taskNamed } from '../tasks/task-name.ts';
 
 export interface WhyOptions {
   output?: string;
@@ -30,10 +31,20 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
   if (first === 'connection' && parties.length > 0)
     return whyConnection(parties, { session, json: output === 'json' }, context);
   const { client, namespace } = session;
-  const { kind, name } = await objectNamed(args, session);
+  const { group = '', kind, name } = await objectNamed(args, session);
   if (kind === NodePool.kind) return whyPool({ client, name, json: output === 'json' }, context);
   if (kind === Reservation.kind)
     return whyReservation({ client, key: { namespace, name }, json: output === 'json' }, context);
+  if (kind === HorizontalPodAutoscaler.kind) {
+    const autoscaler = await client.get(HorizontalPodAutoscaler, { namespace, name });
+    const message = autoscalerLines(autoscaler, context.clock.now());
+    const json = JSON.stringify({ autoscaler: keyOf(autoscaler), message }, undefined, 4);
+    context.io.out(`${output === undefined ? message.join('\n  ') : json}\n`);
+    return 0;
+  }
+  if (kind !== undefined && !isTaskKind(kind) && output === undefined)
+    for (const autoscaler of await autoscalersOf(client, { group, kind, namespace, name }))
+      context.io.out(`${autoscalerLines(autoscaler, context.clock.now()).join('\n  ')}\n\n`);
   const job = kind === Job.kind ? await jobNamed(name, session) : undefined;
   if (job && conditionOf(job.status.conditions, 'Admitted')?.status === 'False') {
     const { whyQueued } = await context.localCluster();
@@ -58,9 +69,11 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
 async function objectNamed(
   args: readonly string[],
   { discovery }: Session,
-): Promise<{ kind?: string; name: string }> {
+): Promise<{ group?: string; kind?: string; name: string }> {
   const [type = '', name = '', ...more] = args.join('/').split('/');
-  return name === '' || more.length > 0 ? { name } : { kind: (await discovery.one(type)).kind, name };
+  if (name === '' || more.length > 0) return { name };
+  const { group, kind } = await discovery.one(type);
+  return { group, kind, name };
 }
 
 async function jobNamed(name: string, { client, namespace }: Session): Promise<Job | undefined> {

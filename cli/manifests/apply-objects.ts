@@ -7,6 +7,7 @@ import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../output/failure.ts';
 import type { WantedObject } from './manifest-objects.ts';
+import { sparingReplicas } from './scaled-replicas.ts';
 import {
   applyWrite,
   clientSideManager,
@@ -85,8 +86,9 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
   }
   if (live === undefined)
     return { verb: 'created', object: modified, write: { verb: 'create', resource, draft: modified } };
-  const body = threeWayMergePatch(lastAppliedOf(live), modified, live);
-  if (Object.keys(body).length === 0) return { verb: 'unchanged', before: live, object: live };
+  const merge = threeWayMergePatch(lastAppliedOf(live), modified, live);
+  const { body, ...spared } = await sparingReplicas(client, wanted, { live, body: merge });
+  if (Object.keys(body).length === 0) return { verb: 'unchanged', before: live, object: live, ...spared };
   const known = live.metadata.annotations?.[lastAppliedAnnotation] !== undefined;
   return {
     verb: 'configured',
@@ -94,7 +96,7 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
     object: live,
     write: { verb: 'patch', resource, key: object.metadata, patch: { type: 'merge', body } },
     ...(known
-      ? {}
+      ? spared
       : { warning: 'was not made with apply; from now on fields that the manifest drops are deleted' }),
   };
 }
