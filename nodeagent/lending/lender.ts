@@ -190,7 +190,17 @@ export class Lender {
       ...(this.#before ? { before: this.#before } : {}),
     });
     this.#before = now;
-    if (back) this.#end(back);
+    if (!back) return;
+    this.#lendNoMemory();
+    this.#end(back);
+  }
+
+  /** Until the next measurement: forecasts know nothing of the surge yet, and the task's next attempt would come to the same room. */
+  #lendNoMemory(): void {
+    const { told: before } = this.#learnt;
+    if (before.memoryBytes === 0) return;
+    this.#learnt = { ...this.#learnt, told: { ...before, memoryBytes: 0 } };
+    this.#options.onChange();
   }
 
   #end({ uid, graceSeconds, message }: Return): void {

@@ -128,6 +128,21 @@ describe('a lender', () => {
     expect(node.lender.reclaimable).toEqual({ cpu: '0', memory: '0' });
   });
 
+  it('offers no memory that it has just taken back, until it has measured its owners again', async () => {
+    const node = await new LendingNode().open();
+    node.run('web', 200_000);
+    node.used['web'] = { memory: 100, cpu: 500 };
+    await node.measureFor(60);
+    node.run('guest', 0, true);
+    Object.assign(node.used, { guest: { memory: 600, cpu: 100 }, web: { memory: 400, cpu: 500 } });
+    const before = node.changes;
+    await node.lender.watch();
+    expect([node.ended, node.changes]).toEqual([{ guest: 'RoomReclaimed' }, before + 1]);
+    expect(node.lender.reclaimable).toEqual({ cpu: '2400m', memory: '0' });
+    await node.measureFor(1);
+    expect(node.lender.reclaimable).toEqual({ cpu: '2400m', memory: '320Mi' });
+  });
+
   it('ends lent tasks when an owner grows, one after the other, and no others', async () => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
