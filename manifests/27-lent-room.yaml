@@ -1,5 +1,9 @@
-# A service reserves more than it uses, and work of the lowest band runs on the rest until the service wants it back:
-#   gantry exec busy-shop-0-0 -- touch /tmp/busy
+# A service reserves more than it uses, and work of the lowest band runs on the rest until the service wants it back.
+# Only work that finds no room of its own borrows, so it takes a small cluster, here one that lends after seconds:
+#   gantry up --name lending --nodes 1 --agent-flag capacity=cpu=2,memory=1Gi --agent-flag lending-half-life-seconds=3
+#   gantry apply -f manifests/27-lent-room.yaml
+#   gantry wait job/crunch --for=jsonpath={.status.running}=1 && gantry exec busy-shop-0-0 -- touch /tmp/busy
+#   gantry top nodes          gantry get tasks          gantry why crunch-0-0
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:
