@@ -59,7 +59,9 @@ function ownershipsAfter(call: Call, { old, next, given }: TrackedUpdate): reado
   if (ownerships.length === 0) return [];
   const touched = touchedParts(call, old, next);
   if (!touched) return ownerships;
-  const mine = isComponent(call.user) ? undefined : updateManager(call);
+  // An autoscaler owns the replicas it has set: else whoever applies would take them back unawares.
+  const isRecorded = !isComponent(call.user) || call.path.subresource === 'scale';
+  const mine = isRecorded ? updateManager(call) : undefined;
   if (!mine && !ownerships.some(({ fields }) => ownsPartOf(fields, touched))) return ownerships;
   const { json } = call.served.schema;
   const changed = changedFields(json, touched.old, touched.next);

@@ -122,6 +122,21 @@ describe('a job that scales', () => {
   });
 });
 
+it('replicas that the autoscaler has set conflict with those of a server-side apply, and stay without them', async () => {
+  const headers = { 'content-type': 'application/apply-patch+yaml' };
+  const apply = (more: object) =>
+    server.raw('PATCH', `${jobs}/outer?fieldManager=ann`, draft('outer', {}, { scale: undefined, ...more }), {
+      headers,
+    });
+  expect((await apply({ replicas: 1 })).status).toBe(201);
+  const user = { name: 'system:gantry-controllers', groups: ['system:authenticated'] };
+  await server.mergePatch(`${jobs}/outer/scale?fieldManager=autoscaler`, { spec: { replicas: 4 } }, { user });
+  expect((await apply({ replicas: 1 })).body.message).toContain(
+    'conflict with "autoscaler" with subresource "scale"',
+  );
+  expect([(await apply({})).status, await sizeOf('outer')]).toEqual([200, 4]);
+});
+
 describe('demand for a job', () => {
   const demand = (name: string, user = nodeUser('n1')) => server.post(`${jobs}/${name}/demand`, {}, { user });
   const lastDemand = async (name: string): Promise<unknown> =>
