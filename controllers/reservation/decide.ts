@@ -4,7 +4,10 @@
  *   New ─▶ TooLarge | NoRoom                refused: it has no units, and is judged again as the cell changes
  *    └───▶ Planned ─▶ Kept ─▶ Over          its units take what is free; when its time comes, they displace lower bands
  *            └▶ Waiting ⇄ ┘                 some have no room yet
+ *
+ * Units that only pools have room for are made shortly before its time, and given up after it: machines cost meanwhile.
  */
+import { durationMs } from '../../api/kinds/human-duration.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import { isDaily, type Window, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
@@ -24,6 +27,8 @@ export interface ReservationView {
   forecastAt: (ms: number) => Forecast;
   /** Of a unit: since when its node has been silent. */
   silentSince: (unit: Task) => number | undefined;
+  /** Of a unit: whether its node is one that a pool would return if nobody needed it. */
+  isOnPassingNode: (unit: Task) => boolean;
   nowMs: number;
 }
 
@@ -49,6 +54,8 @@ interface Verdict {
   reason: string;
   message: string;
   earliestMs?: number | undefined;
+  /** Only so many units are made before the time at which machines are fetched for the others. */
+  deferred?: { meanwhile: number; untilMs: number };
 }
 
 export function decideReservation(view: ReservationView): ReservationDecision {
@@ -59,27 +66,48 @@ export function decideReservation(view: ReservationView): ReservationDecision {
     return outcome(view, { isAccepted: false, reason: 'Over', message }, { delete: units });
   }
   const isEarly = window.fromMs - leadMs > nowMs;
+  const hasJustEnded = isEarly && Date.parse(reservation.status.until ?? '') <= nowMs;
   const good = units.filter(
     (unit) =>
       isAsWanted(unit, reservation.spec) &&
       (unit.spec.nodeName !== undefined || hasSize(unit, reservation.spec)) &&
       !isLost(view, unit) &&
+      !(hasJustEnded && view.isOnPassingNode(unit)) &&
       (isEarly || !isPatient(unit)),
   );
   const placed = good.filter(({ spec }) => spec.nodeName !== undefined).length;
   const verdict = judge(view, { window, isEarly, placed, isNew: units.length === 0 });
   const isRefused = verdict.reason === 'TooLarge' || verdict.reason === 'NoRoom';
   const taken = new Set(units.map(({ spec }) => spec.index));
-  const missing = Array.from({ length: isRefused ? 0 : reservation.spec.count }, (_, index) => index);
+  const wanted = isRefused ? 0 : (verdict.deferred?.meanwhile ?? reservation.spec.count);
   return outcome(view, verdict, {
     window,
     placed,
     resize: good.filter((unit) => !hasSize(unit, reservation.spec)),
     delete: units.filter((unit) => (isRefused && unit.spec.nodeName === undefined) || !good.includes(unit)),
-    create: missing
+    create: Array.from({ length: reservation.spec.count }, (_, index) => index)
       .filter((index) => !taken.has(index))
+      .slice(0, Math.max(0, wanted - good.length))
       .map((index) => unitDraft(reservation, index, isEarly)),
   });
+}
+
+/** The same decision, when the API server has refused a unit: by a quota, or for what the reservation says. */
+export function withRefusal(
+  decision: ReservationDecision,
+  { reservation, nowMs }: Pick<ReservationView, 'reservation' | 'nowMs'>,
+  refusal: string,
+): ReservationDecision {
+  const message = `a unit cannot be made: ${refusal}`;
+  const condition = { type: acceptedCondition, status: 'False', reason: 'NotAllowed', message } as const;
+  return {
+    ...decision,
+    status: {
+      ...decision.status,
+      conditions: withCondition(reservation.status.conditions, condition, nowMs),
+    },
+    againMs: Math.min(decision.againMs, nowMs + retryMs),
+  };
 }
 
 function isLost({ silentSince, nowMs }: ReservationView, unit: Task): boolean {
@@ -105,9 +133,9 @@ function judge(
       ? { isAccepted: true, reason: 'Kept', message: 'all units have their room' }
       : { isAccepted: true, reason: 'Planned', message: `its room is set aside; its time begins at ${from}` };
   const atMs = Math.max(window.fromMs, nowMs);
-  const { count: fitting, most, earliestMs } = forecastAt(atMs);
+  const { count: fitting, standing, most, lack, earliestMs, pools } = forecastAt(atMs);
   if (most < count) {
-    const message = `the cell has room for ${most} of its ${count} units even when it is empty`;
+    const message = `the cell has room for ${most} of its ${count} units even when it is empty${pools.length > 0 ? ' and its pools have all their machines' : ''}${lack === undefined ? '' : `: ${lack}`}`;
     return { isAccepted: false, reason: 'TooLarge', message };
   }
   const when =
@@ -116,6 +144,12 @@ function judge(
     if (isNew && fitting < count) {
       const message = `there will be room for ${fitting} of its ${count} units at ${from}; ${when}`;
       return { isAccepted: false, reason: 'NoRoom', message, earliestMs };
+    }
+    const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));
+    const untilMs = window.fromMs - leadMs - arrivalMs;
+    if (standing < count && pools.length > 0 && untilMs > nowMs) {
+      const message = `${placed} of ${count} units have their room; machines for the others are fetched at ${timestamp(untilMs)}`;
+      return { isAccepted: true, reason: 'Planned', message, deferred: { meanwhile: standing, untilMs } };
     }
     const message = `${placed} of ${count} units have their room; the others get theirs by ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
@@ -136,7 +170,7 @@ interface Outcome {
 
 function outcome(
   { reservation, units, tasks, silentSince, nowMs }: ReservationView,
-  { isAccepted, reason, message, earliestMs }: Verdict,
+  { isAccepted, reason, message, earliestMs, deferred }: Verdict,
   { window, placed = 0, delete: gone, resize = [], create = [] }: Outcome,
 ): ReservationDecision {
   const { conditions } = reservation.status;
@@ -146,10 +180,10 @@ function outcome(
     reason,
     message,
   } as const;
-  const isSettled = resize.length === 0 && ['Kept', 'Over', 'Planned'].includes(reason);
+  const isSettled = resize.length === 0 && !deferred && ['Kept', 'Over', 'Planned'].includes(reason);
   const losses = units.flatMap((unit) => silentSince(unit) ?? []).map((ms) => ms + lostAfterMs);
   const ofWindow = window ? [window.fromMs - leadMs, window.fromMs, window.untilMs] : [];
-  const times = [...ofWindow, ...losses].filter((ms) => ms > nowMs);
+  const times = [...ofWindow, ...losses, deferred?.untilMs ?? nowMs].filter((ms) => ms > nowMs);
   const { generation } = reservation.metadata;
   return {
     delete: gone,

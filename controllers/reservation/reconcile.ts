@@ -2,10 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isDaily, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
-import { Node, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import type { Draft } from '../../client/client.ts';
 import {
   type Caches,
   controller,
@@ -15,8 +17,8 @@ import {
 } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
-import { decideReservation } from './decide.ts';
-import { endOf, forecast } from './forecast.ts';
+import { decideReservation, withRefusal } from './decide.ts';
+import { endOf, forecast, passingNodes } from './forecast.ts';
 import { silentSince, unitOfSize } from './units.ts';
 
 const byNode = 'node of reservations';
@@ -29,6 +31,18 @@ const usesUnit = ({ spec, status }: Task): boolean => spec.unit !== undefined &&
 const whenItUses: Predicate<Task> = (change) =>
   change.type === 'updated' ? usesUnit(change.old) !== usesUnit(change.object) : usesUnit(change.object);
 
+const whenItOpensOrCloses: Predicate<Node> = (change) =>
+  change.type !== 'updated' || !isDeepStrictEqual(opennessOf(change.old), opennessOf(change.object));
+
+const opennessOf = (node: Node): boolean[] => [
+  hasUnreachableTaint(node),
+  node.spec.unschedulable ?? false,
+  isConditionTrue(node.status.conditions, 'Ready'),
+];
+
+const whenItsSpecChanges: Predicate<NodePool> = (change) =>
+  change.type !== 'updated' || change.old.metadata.generation !== change.object.metadata.generation;
+
 export const reservationController = controller(Reservation)
   .owns(Task)
   .watches(Task, usedReservation, whenItUses)
@@ -36,13 +50,10 @@ export const reservationController = controller(Reservation)
     spec.nodeName === undefined || isTerminal(status.phase) ? [] : [spec.nodeName],
   )
   .index(Task, byUnit, (task) => (usesUnit(task) ? usedReservation(task) : []))
-  .watches(
-    Node,
-    waitingReservations,
-    (change) =>
-      change.type !== 'updated' || hasUnreachableTaint(change.old) !== hasUnreachableTaint(change.object),
-  )
+  .watches(Node, allReservations, whenItOpensOrCloses)
+  .watches(NodePool, allReservations, whenItsSpecChanges)
   .reads(PriorityClass)
+  .reads(Job)
   .options({ name: 'reservation' })
   .reconcile(reconcileReservation);
 
@@ -51,23 +62,28 @@ function usedReservation({ metadata }: Task): string[] {
   return name === undefined ? [] : [`${metadata.namespace}/${name}`];
 }
 
-/** Nodes that come or go matter to those that have not all their room, or had it there. */
-function waitingReservations(_node: Node, caches: Caches): string[] {
+/** Nodes and pools that come or go matter to those that have not all their room, or had it there. */
+function allReservations(_changed: Node | NodePool, caches: Caches): string[] {
   return caches.cache(Reservation).list().map(keyOf);
 }
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 
 async function reconcileReservation(reservation: Reservation, context: Context): Promise<Result | undefined> {
-  const { cache, client, clock, events } = context;
+  const { cache, client, clock } = context;
   if (reservation.metadata.deletionTimestamp !== undefined) return undefined;
   const nowMs = clock.now();
+  let passing: ReadonlySet<string> | undefined;
   const decision = decideReservation({
     reservation,
     units: cache(Task).ownedBy(reservation),
     tasks: cache(Task).by(byUnit, keyOf(reservation)).length,
     forecastAt: (ms) => forecastFor(reservation, context, ms),
     silentSince: (unit) => silentSince(unit, cache(Node).get(unit.spec.nodeName ?? '')),
+    isOnPassingNode: ({ spec }) => {
+      passing ??= passingOf(context);
+      return passing.has(spec.nodeName ?? '');
+    },
     nowMs,
   });
   for (const { metadata } of decision.delete)
@@ -78,22 +94,35 @@ async function reconcileReservation(reservation: Reservation, context: Context):
       }),
     );
   for (const unit of decision.resize) await resizeUnit(unit, reservation, context);
-  for (const draft of decision.create) {
+  const refusal = await createUnits(decision.create, reservation, context);
+  const { status, againMs } =
+    refusal === undefined ? decision : withRefusal(decision, { reservation, nowMs }, refusal);
+  if (!isDeepStrictEqual(status, reservation.status))
+    await ignoringChanges(() => client.updateStatus(Reservation, { ...reservation, status }));
+  return Number.isFinite(againMs) ? { requeueAfterMs: Math.min(againMs - nowMs, longestWaitMs) } : undefined;
+}
+
+/** Gives why one of them is not allowed. */
+async function createUnits(
+  drafts: readonly Draft<Task>[],
+  reservation: Reservation,
+  { client, events }: Context,
+): Promise<string | undefined> {
+  for (const draft of drafts) {
     try {
       await client.create(Task, draft);
     } catch (error) {
       if (hasReason(error, 'AlreadyExists')) continue;
       events.record(reservation, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
+      if (hasReason(error, 'Invalid', 'Forbidden')) return error.message;
       throw error;
     }
   }
-  if (!isDeepStrictEqual(decision.status, reservation.status))
-    await ignoringChanges(() =>
-      client.updateStatus(Reservation, { ...reservation, status: decision.status }),
-    );
-  return Number.isFinite(decision.againMs)
-    ? { requeueAfterMs: Math.min(decision.againMs - nowMs, longestWaitMs) }
-    : undefined;
+  return undefined;
+}
+
+function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
+  return passingNodes(cache(Node).list(), cache(NodePool).list());
 }
 
 /** Where its node has no room for it, one is looked for: the unit goes, unless tasks are in it. */
@@ -118,6 +147,7 @@ function forecastFor(reservation: Reservation, { cache, clock }: Context, atMs: 
   const { priorityClassName } = reservation.spec;
   const own = keyOf(reservation);
   const isOwn = ({ metadata, spec }: Task): boolean => `${metadata.namespace}/${spec.reservation}` === own;
+  const jobOf = ({ metadata, spec }: Task) => cache(Job).get(`${metadata.namespace}/${spec.job}`);
   const unitEnd = ({ metadata, spec }: Task): number => {
     const other = cache(Reservation).get(`${metadata.namespace}/${spec.reservation}`);
     if (!other || isDaily(other.spec)) return Number.POSITIVE_INFINITY;
@@ -127,11 +157,13 @@ function forecastFor(reservation: Reservation, { cache, clock }: Context, atMs: 
     { spec: reservation.spec, priority: cache(PriorityClass).get(priorityClassName)?.value ?? 0 },
     {
       nodes: cache(Node).list(),
+      pools: cache(NodePool).list(),
+      passing: passingOf({ cache }),
       tasksOn: (node) =>
         cache(Task)
           .by(byNode, node)
           .filter((task) => !isOwn(task)),
-      endOf: (task) => (task.spec.reservation === undefined ? endOf(task) : unitEnd(task)),
+      endOf: (task) => (task.spec.reservation === undefined ? endOf(task, jobOf(task)) : unitEnd(task)),
     },
     atMs,
   );

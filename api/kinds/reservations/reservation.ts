@@ -127,7 +127,7 @@ export const reservationKind = defineKind<Reservation>({
   },
 });
 
-/** The reason of the condition is the word for people: Waiting, Planned, Kept, NoRoom, TooLarge, Over. */
+/** The reason of the condition is the word for people: Waiting, Planned, Kept, NoRoom, TooLarge, NotAllowed, Over. */
 function statusCell({ status }: Reservation): string {
   return conditionOf(status.conditions, acceptedCondition)?.reason ?? 'New';
 }

@@ -1,6 +1,6 @@
 /** Reservations on the real API server with the real scheduler, on a virtual clock. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { Node, Reservation, Task } from '../../../api/kinds/resources.ts';
+import { Job, Node, NodePool, Reservation, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -176,5 +176,107 @@ describe('a reservation for later', () => {
     expect(messageOf(await untilReason('NoRoom'))).toBe(
       `there will be room for 0 of its 1 units at ${from}; no time is known at which all fit`,
     );
+  });
+});
+
+test("the earliest time heeds the deadline of a task's job", async () => {
+  const { client, clock } = cell.cluster;
+  const metadata = { namespace: 'default', name: 'sums' };
+  const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
+  const job = await client.create(Job, {
+    metadata,
+    spec: { type: 'Batch', activeDeadlineSeconds: 600, template },
+  });
+  const startTime = timestamp(clock.now());
+  await client.updateStatus(Job, { ...job, status: { ...job.status, startTime } });
+  for (const name of ['a', 'b'])
+    await cell.createTask(name, { requests: { cpu: '4' }, job: 'sums', ...production });
+  await cell.cluster.until(async () => (await isBound('a')) && (await isBound('b')));
+  await reserve({ count: 1 });
+  expect((await untilReason('Waiting')).status.earliest).toBe(timestamp(Date.parse(startTime) + 600_000));
+});
+
+test.each([
+  [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any memroy'],
+  [{ resources: { cpu: '5' } }, 'a unit is on one node, and the largest has cpu 4'],
+  [{ nodeSelector: { disk: 'ssd' } }, 'no node suits its nodeSelector, affinity and tolerations'],
+])('a reservation that no node could hold says why: %j', async (spec, lack) => {
+  await reserve(spec);
+  expect(messageOf(await untilReason('TooLarge'))).toBe(
+    `the cell has room for 0 of its 1 units even when it is empty: ${lack}`,
+  );
+});
+
+test('a reservation that lacks a cordoned node says so, and is kept as soon as that is uncordoned', async () => {
+  const cordon = (unschedulable: boolean) =>
+    cell.cluster.client.patch(Node, { name: 'n2' }, { type: 'merge', body: { spec: { unschedulable } } });
+  await cordon(true);
+  await reserve({ count: 2 });
+  expect(messageOf(await untilReason('TooLarge'))).toMatch(/: 1 node is cordoned or not ready$/);
+  const beforeMs = cell.cluster.clock.now();
+  await cordon(false);
+  await untilReason('Kept');
+  expect(cell.cluster.clock.now() - beforeMs).toBeLessThan(30_000);
+});
+
+test('a reservation whose units are refused says why, and is kept once it is mended', async () => {
+  await reserve({ priorityClassName: 'urgent' });
+  expect(messageOf(await untilReason('NotAllowed'))).toMatch(/^a unit cannot be made: .*no PriorityClass/);
+  await cell.cluster.client.patch(Reservation, key, { type: 'merge', body: { spec: production } });
+  await untilReason('Kept');
+});
+
+describe('a reservation in a cell with a pool', () => {
+  const units = async () => (await cell.cluster.client.list(Task)).items;
+  const join = async (name: string) => {
+    await cell.createNode(name);
+    const body = { metadata: { labels: { 'gantry.dev/node-pool': 'big' } } };
+    await cell.cluster.client.patch(Node, { name }, { type: 'merge', body });
+  };
+
+  beforeEach(async () => {
+    const call = { command: ['machines'] };
+    await cell.cluster.client.create(NodePool, {
+      metadata: { name: 'big' },
+      spec: { max: 2, template: { cpu: '4', memory: '8Gi' }, provision: call, release: call },
+    });
+  });
+
+  test('waits for machines that can be fetched', async () => {
+    await reserve({ count: 4 });
+    await untilReason('Waiting');
+    await cell.cluster.until(async () => (await units()).length === 4);
+    for (const name of ['big-1', 'big-2']) await join(name);
+    await untilReason('Kept');
+  });
+
+  test('is too large beyond all machines of the pool', async () => {
+    await reserve({ count: 5 });
+    expect(messageOf(await untilReason('TooLarge'))).toBe(
+      'the cell has room for 4 of its 5 units even when it is empty and its pools have all their machines',
+    );
+  });
+
+  test('for each day asks for machines shortly before its time, and lets them go after it', async () => {
+    const { clock } = cell.cluster;
+    const [from, until] = [900_000, 1_200_000].map((ms) => inMs(ms).slice(11, 16)) as [string, string];
+    await reserve({ count: 3, from, until });
+    await cell.cluster.until(async () => (await reservation()).status.placed === 2);
+    const planned = await untilReason('Planned');
+    const fetchMs = Date.parse(planned.status.from ?? '') - 360_000;
+    expect(messageOf(planned)).toBe(
+      `2 of 3 units have their room; machines for the others are fetched at ${timestamp(fetchMs)}`,
+    );
+    await clock.advance(fetchMs - clock.now() - 5000);
+    expect(await units()).toHaveLength(2);
+    await clock.advance(5000);
+    await cell.cluster.until(async () => (await units()).length === 3);
+    await join('big-1');
+    await clock.advance(360_000);
+    await untilReason('Kept');
+    await clock.advance(300_000);
+    await untilReason('Planned');
+    await clock.advance(120_000);
+    expect((await units()).map(({ spec }) => spec.nodeName).sort()).toEqual(['n1', 'n2']);
   });
 });
