@@ -39,6 +39,8 @@ function actOnce(action: NodeAction, context: NodeActContext): Promise<void> {
       return markTask(action, context);
     case 'fence':
       return fence(action, context);
+    case 'removeLease':
+      return removeLease(action, context);
   }
 }
 
@@ -146,6 +148,14 @@ async function fence(
       if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
     }
   }
+}
+
+async function removeLease(
+  { nodeName, lease: { metadata } }: Extract<NodeAction, { type: 'removeLease' }>,
+  { client }: NodeActContext,
+): Promise<void> {
+  if (await nodeExists(nodeName, client)) return;
+  await client.delete(Lease, metadata, { preconditions: { resourceVersion: metadata.resourceVersion } });
 }
 
 function isAtMostOnce({ spec }: Task): boolean {

@@ -5,7 +5,7 @@
  *   silent   ──▶ Node Ready=Unknown and tainted; its tasks Unknown; given up (Disconnected=True) as the
  *                state of its zone allows
  *   fresh    ──▶ taint off; conditions and phases are for the agent to report again
- *   deleted  ──▶ fenced: what ran there is deleted without grace (guarantee R8)
+ *   deleted  ──▶ fenced: what ran there is deleted without grace (guarantee R8); then its lease is removed
  *
  * The truth (Unknown) is told at once; giving up, which makes jobs replace tasks, is what is held back.
  */
@@ -60,7 +60,8 @@ export type NodeAction =
   | { type: 'markReachable'; node: Node }
   | { type: 'taint'; node: Node; taints: Taint[] }
   | { type: 'markTask'; task: Task; isGivenUp: boolean; renewTime: string | undefined }
-  | { type: 'fence'; nodeName: string; tasks: readonly Task[]; renewTime: string | undefined };
+  | { type: 'fence'; nodeName: string; tasks: readonly Task[]; renewTime: string | undefined }
+  | { type: 'removeLease'; nodeName: string; lease: Lease };
 
 export interface NodeDecision {
   actions: NodeAction[];
@@ -96,18 +97,21 @@ export function decideNodes(
     ...facts.flatMap((fact) => nodeActions(fact, heartbeats)),
     ...facts.flatMap((fact) => taskActions(fact, view.tasks.get(fact.name) ?? [], memory)),
     ...fences(view, heartbeats),
+    ...leftoverLeases(view, heartbeats),
   ];
   return { actions, memory };
 }
 
-/** Nodes that were taken away are listened for too while tasks are bound to them: their agents may be alive. */
+/** Nodes that were taken away are listened for too while they have tasks or a lease: their agents may be alive. */
 function observe(
   { nodes, leases, tasks, nowMs }: ClusterView,
   before: Memory | undefined,
 ): Map<string, Heartbeat> {
   const wasAway = before !== undefined && nowMs - before.awakeAtMs > longestGapMs;
   const heartbeats = new Map<string, Heartbeat>();
-  const uids = new Map<string, string | undefined>([...tasks.keys()].map((name) => [name, undefined]));
+  const uids = new Map<string, string | undefined>(
+    [...tasks.keys(), ...leases.keys()].map((name) => [name, undefined]),
+  );
   for (const { metadata } of nodes) uids.set(metadata.name, metadata.uid);
   for (const [name, uid] of uids) {
     const known = before?.heartbeats.get(name);
@@ -244,6 +248,21 @@ function fences({ nodes, tasks, nowMs }: ClusterView, heartbeats: Memory['heartb
     );
     if (ended.length > 0)
       actions.push({ type: 'fence', nodeName, tasks: ended, renewTime: heartbeat?.renewTime });
+  }
+  return actions;
+}
+
+/** Of nodes that are gone, once they have run out and no task waits for that: pools give every machine a new name. */
+function leftoverLeases(
+  { leases, tasks, nowMs }: ClusterView,
+  heartbeats: Memory['heartbeats'],
+): NodeAction[] {
+  const actions: NodeAction[] = [];
+  for (const [nodeName, lease] of leases) {
+    const heartbeat = heartbeats.get(nodeName);
+    if (!heartbeat || heartbeat.uid !== undefined || hearingOf(heartbeat, nowMs) !== 'silent') continue;
+    if ((tasks.get(nodeName) ?? []).every(({ status }) => isTerminal(status.phase)))
+      actions.push({ type: 'removeLease', nodeName, lease });
   }
   return actions;
 }

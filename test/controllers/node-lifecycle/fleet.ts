@@ -112,8 +112,8 @@ export class Fleet {
 
   #act(action: NodeAction): void {
     const at = this.nowMs / 1000;
-    if (action.type === 'fence') {
-      this.journal.push(`${at}s fence ${action.nodeName}`);
+    if (action.type === 'fence' || action.type === 'removeLease') {
+      this.journal.push(`${at}s ${action.type} ${action.nodeName}`);
     } else if (action.type === 'markTask') {
       const machine = this.machine(action.task.spec.nodeName ?? '');
       const status = action.isGivenUp ? ('True' as const) : ('False' as const);

@@ -1,6 +1,6 @@
 /** Node loss on the real API server, with short leases: from the last heartbeat to the task's replacement. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Job, Node, Task } from '../../../api/kinds/resources.ts';
+import { Job, Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -60,5 +60,14 @@ test('a node taken out of the cluster is fenced: its task goes at once and is ma
     expect(tasks).toHaveLength(1);
     expect(tasks[0]?.metadata.uid).not.toBe(before.metadata.uid);
     expect(tasks[0]?.spec.nodeName).toBeUndefined();
+  }, patience);
+});
+
+test('the lease of a node that is gone is removed, unless its agent still renews it', async () => {
+  beating = ['n1', 'n2'];
+  for (const name of ['n2', 'n3']) await plane.client.delete(Node, { name });
+  await vi.waitFor(async () => {
+    const { items } = await plane.client.list(Lease, { namespace: 'kube-node-lease' });
+    expect(items.map(({ metadata }) => metadata.name)).toEqual(['n1', 'n2']);
   }, patience);
 });
