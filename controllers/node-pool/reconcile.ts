@@ -107,6 +107,7 @@ class PoolReconciler {
       if (recorded.metadata.finalizers?.includes(poolFinalizer))
         await client.update(NodePool, withoutFinalizer(recorded, poolFinalizer));
       this.#jumps.forget(pool);
+      calls.forget(recorded);
       return undefined;
     }
     await actOnPool(recorded, steps, {

@@ -20,12 +20,14 @@ export interface ProviderOptions {
   signal: AbortSignal;
 }
 
-/** Each may be a process. */
-const callsAtOnce = 16;
+/** Each may be a process. Beside these, every pool has one call to fetch and one to return that wait for no other pool. */
+const sharedCallsAtOnce = 16;
 
 export class ProviderCalls {
   readonly #options: ProviderOptions;
-  readonly #slots = new InFlightLimit(callsAtOnce);
+  readonly #shared = new InFlightLimit(sharedCallsAtOnce);
+  /** By pool. */
+  readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /** By pool and machine; undefined: under way. */
   readonly #calls = new Map<string, { about: string; answer?: Answer }>();
   #onEnd: (pool: string) => void = () => {};
@@ -56,12 +58,22 @@ export class ProviderCalls {
     const call: { about: string; answer?: Answer } = { about: phaseOf(machine) };
     this.#calls.set(key, call);
     const { name } = pool.metadata;
-    void this.#slots
-      .run(() => this.#call(pool.spec[verb], { pool, verb, machine, client }))
-      .then((answer) => {
-        call.answer = answer;
-        this.#onEnd(name);
-      });
+    let isBegun = false;
+    const callOnce = async (): Promise<void> => {
+      if (isBegun) return;
+      isBegun = true;
+      call.answer = await this.#call(pool.spec[verb], { pool, verb, machine, client });
+      this.#onEnd(name);
+    };
+    // It stands in both lines, so that a provider that hangs holds up no other.
+    void this.#ownOf(name)[verb].run(callOnce);
+    void this.#shared.run(callOnce);
+  }
+
+  #ownOf(pool: string): Record<Verb, InFlightLimit> {
+    const own = this.#own.get(pool) ?? { provision: new InFlightLimit(1), release: new InFlightLimit(1) };
+    this.#own.set(pool, own);
+    return own;
   }
 
   isCalled(pool: NodePool, machine: Machine): boolean {
@@ -80,6 +92,7 @@ export class ProviderCalls {
     const known = new Set((pool.status.machines ?? []).map((machine) => keyOf(pool, machine)));
     for (const [key, { answer }] of this.#calls)
       if (key.startsWith(`${pool.metadata.name}/`) && answer && !known.has(key)) this.#calls.delete(key);
+    if (known.size === 0) this.#own.delete(pool.metadata.name);
   }
 
   async #call(

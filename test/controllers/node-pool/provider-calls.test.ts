@@ -1,0 +1,49 @@
+/** Calls to providers that take their time, against a webhook on this machine. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
+import type { Client } from '../../../client/client.ts';
+import { ProviderCalls } from '../../../controllers/node-pool/provider/calls.ts';
+import { eventually } from '../../kit/eventually.ts';
+import { newPool } from './world.ts';
+
+const machineOf = (id: string): Machine => ({ id, phase: 'Asked', since: '2026-01-01T00:00:00Z' });
+
+test('a provider that hangs holds up neither other pools nor the return of its own machines', async () => {
+  const asked: string[] = [];
+  const server = createServer(({ url = '' }, answer) => {
+    asked.push(url);
+    if (url !== '/hangs') answer.end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const term = new AbortController();
+  onTestFinished(() => {
+    term.abort();
+    server.close().closeAllConnections();
+  });
+  const { port } = server.address() as AddressInfo;
+  const callTo = (path: string) => ({ webhook: { url: `http://127.0.0.1:${port}/${path}` }, timeout: '1h' });
+  const poolOf = (name: string): NodePool => ({
+    ...newPool({ provision: callTo(name), release: callTo('release') }),
+    metadata: { name },
+  });
+  const [hangs, works] = [poolOf('hangs'), poolOf('works')];
+  const calls = new ProviderCalls({ signal: term.signal });
+  // Only a webhook with a secret asks the API server.
+  const client = {} as Client;
+  for (let at = 0; at < 30; at++)
+    calls.start(hangs, { verb: 'provision', machine: machineOf(`h${at}`), client });
+  const others = [
+    { pool: works, verb: 'provision', machine: machineOf('w1') },
+    { pool: works, verb: 'provision', machine: machineOf('w2') },
+    { pool: hangs, verb: 'release', machine: machineOf('old') },
+  ] as const;
+  for (const { pool, ...call } of others) calls.start(pool, { ...call, client });
+  await eventually('their answers', () =>
+    others.every(({ pool, machine }) => calls.answerOf(pool, machine)?.ok),
+  );
+  await eventually('as many hang as may', () => asked.filter((url) => url === '/hangs').length === 17);
+  expect(asked.filter((url) => url !== '/hangs').sort()).toEqual(['/release', '/works', '/works']);
+});
