@@ -1,4 +1,5 @@
 /** A node pool as an outline: what it has and is to have, and where each of its machines is. */
+import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { age } from '../output/age.ts';
 import { conditionEntries } from './conditions.ts';
@@ -11,7 +12,7 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
   const { labels, taints, cpu, memory, resources } = spec.template;
   return [
     ...metadataEntries(pool, nowMs),
-    ...line('Nodes', `${status.nodes} of ${status.wanted ?? spec.min} wanted, ${status.ready} ready`),
+    ...line('Nodes', `${status.nodes} of ${wantedNodes(pool)} wanted, ${status.ready} ready`),
     ...line('Allowed', `${spec.min} to ${spec.max}, ${spec.warm} of them warm`),
     ...line('Reason', status.reason),
     ...line('Each has', amounts({ cpu, memory, ...resources })),

@@ -1,4 +1,5 @@
 /** `gantry why nodepool/NAME`: why the pool has as many machines as it has, and what keeps it from what it is to have. */
+import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import { NodePool } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { CommandContext } from '../command.ts';
@@ -9,8 +10,9 @@ export async function whyPool(
   { client, name, json }: { client: Client; name: string; json: boolean },
   { io, clock }: CommandContext,
 ): Promise<number> {
-  const { spec, status } = await client.get(NodePool, { name });
-  const { nodes, ready, wanted = spec.min, reason, conditions = [], machines = [] } = status;
+  const pool = await client.get(NodePool, { name });
+  const { nodes, ready, reason, conditions = [], machines = [] } = pool.status;
+  const wanted = wantedNodes(pool);
   const obstacles = conditions
     .filter((condition) => condition.status !== 'True')
     .map(({ type, reason: word, message }) => ({ type, reason: word, message }));

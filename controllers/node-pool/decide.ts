@@ -4,9 +4,11 @@
  */
 import { durationMs } from '../../api/kinds/human-duration.ts';
 import { machinesLacking } from '../../api/kinds/nodes/pool-arrivals.ts';
+import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
+import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { poolConditions } from './conditions.ts';
 import { isAwaited, isHeard, nextMachine, type Sight, secondsOnItsWay, type Terms } from './machine-step.ts';
 import { idPrefix, isNameless, type Match, matchNodes, whyNone } from './matching.ts';
@@ -44,7 +46,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     isToLeave: isOver || (node !== undefined && leaving.has(node.metadata.name)),
     answer: view.answerOf(machine),
     isCalled: view.isCalled(machine),
-    remark: remarkOn(machine, prefix, view),
+    remark: silenceOf({ machine, node }, terms) ?? remarkOn(machine, prefix, view),
     // They stand in the order in which they were asked for, or came.
     mayBeAnother:
       machine.node === undefined && matches.slice(at + 1).some((other) => isNameless(other.machine, prefix)),
@@ -57,7 +59,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     tally.count(match, machine, why === undefined ? sight.answer : { ok: false, message: why });
     return machine ? [{ machine, node: match.node }] : [];
   });
-  const wanted = isOver ? 0 : Math.min(spec.max, Math.max(spec.min, status.wanted ?? spec.min));
+  const wanted = wantedNodes(pool);
   const kept = withoutSurplus(next, wanted, terms);
   const lacking = machinesLacking({
     missing: wanted - stayingCount(kept, view),
@@ -88,6 +90,11 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
 function withoutTally(status: NodePool['status']): NodePool['status'] {
   const { failures: _failures, failure: _failure, retryTime: _retryTime, ...rest } = status;
   return rest;
+}
+
+function silenceOf({ machine, node }: Match, { lostAfter }: Terms): string | undefined {
+  if (machine.phase !== 'Joined' || !node || !isMarkedUnreachable(node)) return undefined;
+  return `is not heard of: it is returned after ${lostAfter} of that, unless much of the cluster is silent`;
 }
 
 function remarkOn(machine: Machine, prefix: string, view: PoolView): string | undefined {

@@ -35,6 +35,16 @@ it('scale says how many machines it has at least', async () => {
   );
 });
 
+it('a pool is to have its min, also while the scheduler expects nothing of its provider', async () => {
+  const patch = (body: Record<string, unknown>, options = {}) =>
+    line.cluster.client.patch(NodePool, { name: 'big' }, { type: 'merge', body }, options);
+  await patch({ spec: { min: 2 } });
+  await patch({ status: { wanted: 0 } }, { subresource: 'status' });
+  expect((await line.gantry('why nodepool/big')).out).toContain('has 0 of the 2 that it is to have');
+  expect((await line.gantry('describe nodepool big')).out).toContain('0 of 2 wanted');
+  expect((await line.gantry('get nodepools')).out).toMatch(/^big +0 +0 +0 +2 +2 +3 /m);
+});
+
 it('describe says when the provider is asked again', async () => {
   expect((await line.gantry('describe nodepool big')).out).toMatch(/^Next try: +2030-01-01T00:05:00Z$/m);
 });

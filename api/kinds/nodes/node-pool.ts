@@ -12,6 +12,7 @@ import { names, poolFinalizer } from '../names.ts';
 import { poolLabel } from './node-labels.ts';
 import { maxPoolNameLength, nodePoolCauses } from './node-pool-rules.ts';
 import { description, type NodePool, nodePoolShape } from './node-pool-schema.ts';
+import { wantedNodes } from './pool-size.ts';
 
 export type { Machine, NodePool, ProviderCall } from './node-pool-schema.ts';
 
@@ -45,7 +46,7 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Wanted',
       type: 'integer',
       description: 'Nodes it is to have.',
-      cell: ({ spec, status }) => status.wanted ?? spec.min,
+      cell: wantedNodes,
     },
     { name: 'Min', type: 'integer', description: 'Machines it always has.', cell: ({ spec }) => spec.min },
     {

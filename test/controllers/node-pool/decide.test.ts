@@ -242,3 +242,17 @@ describe('a machine', () => {
     expect(world.machines()).toEqual([]);
   });
 });
+
+test('a machine that is not heard of says what will become of it, until it is heard again', () => {
+  world.want(1);
+  world.settle();
+  allJoin();
+  const [id = ''] = world.machines();
+  const node = world.nodes.get(id)!;
+  world.nodes.set(id, { ...node, status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } });
+  world.settle();
+  expect(world.pool.status.machines?.[0]?.message).toMatch(/^is not heard of: it is returned after 15m/);
+  world.nodes.set(id, node);
+  world.settle();
+  expect(world.pool.status.machines?.[0]?.message).toBeUndefined();
+});
