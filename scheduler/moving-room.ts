@@ -14,6 +14,7 @@ import { BudgetUse } from './core/budgets.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { Preemption } from './core/preemption-index.ts';
 import { roomByEnds } from './ending-room.ts';
+import { isLeftAlone } from './moves/movable.ts';
 import type { PlacedTask } from './placed-task.ts';
 import type { QueuedTask, SchedulingQueue } from './queue.ts';
 
@@ -123,6 +124,7 @@ function mayLeave(
 ): boolean {
   if (!task || ending || job === undefined || gang || footprint.claims || footprint.unitUse) return false;
   if (isDisplaced(priority, asking)) return true;
+  if (isLeftAlone(task)) return false;
   return footprint.livesLong && (priority <= asking.priority || bandOf(priority) === bandOf(asking.priority));
 }
 

@@ -50,6 +50,16 @@ describe('room made by moves', () => {
     expect(askIn(cell, { requests: { memory: '6Gi' } })).toBeUndefined();
   });
 
+  it.each<Record<string, string>>([
+    { 'karpenter.sh/do-not-disrupt': 'true' },
+    { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false' },
+  ])('moves nobody who is annotated %j', (annotations) => {
+    const cell = new Cell({ n1: {}, n2: {} }).run('b', 'n2', service('4Gi'));
+    const task = taskOf('a', service('3Gi', { nodeName: 'n1' }));
+    cell.state.setTask({ ...task, metadata: { ...task.metadata, annotations } });
+    expect(victims(askIn(cell, { requests: { memory: '6Gi' } }))).toEqual(['n2', 'default/b']);
+  });
+
   it('leaves higher bands alone', () => {
     const cell = new Cell({ n1: {}, n2: {} }).run('a', 'n1', service('3Gi')).run('b', 'n2', service('3Gi'));
     expect(askIn(cell, { requests: { memory: '6Gi' }, priority: 100_000 })).toBeUndefined();
