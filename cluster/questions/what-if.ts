@@ -17,7 +17,13 @@ import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { leaseNameOf, movesAfterMs } from '../../scheduler/scheduler.ts';
 import { ForkedCell } from '../../scheduler/what-if/forked-cell.ts';
 import { whyGangPending } from '../../scheduler/what-if/gang-why.ts';
-import { gangOutlookOf, type Outlook, outlookOf, outlookText } from '../../scheduler/what-if/outlook.ts';
+import {
+  gangOutlookOf,
+  longestToComeMs,
+  type Outlook,
+  outlookOf,
+  outlookText,
+} from '../../scheduler/what-if/outlook.ts';
 import { type CellCopy, type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { whyNoMachine } from '../../scheduler/what-if/pool-why.ts';
 import { type Why, whyPending } from '../../scheduler/what-if/why.ts';
@@ -61,7 +67,8 @@ export async function why(options: WhyOptions, output: Output): Promise<number> 
   const answer = task.spec.gang
     ? whyGangPending(live, task, gangOf(live.tasks, task))
     : whyPending(cell, task);
-  const times = { nowMs: systemClock.now(), movesAfterMs };
+  const toComeLastsMs = longestToComeMs(task, { waiting: waitingTasks(live.tasks), jobs: live.jobs });
+  const times = { nowMs: systemClock.now(), movesAfterMs, toComeLastsMs };
   const outlook = answer.fits
     ? undefined
     : task.spec.gang

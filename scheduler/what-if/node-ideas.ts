@@ -6,11 +6,13 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { stateTaintPrefix } from '../core/plugins/taint-toleration.ts';
 import type { Idea } from './counterfactual.ts';
 import type { ForkedCell } from './forked-cell.ts';
+import { reservationIdeas } from './reservation-ideas.ts';
 
 export function nodeIdeas(cell: ForkedCell, task: Task): Idea[] {
   return [
     ...cell.nodes.filter(({ spec }) => spec.unschedulable).map(uncordoned),
     ...cell.nodes.filter(({ status }) => !isConditionTrue(status.conditions, 'Ready')).map(ready),
+    ...reservationIdeas(cell, task),
     ...jobEndings(cell, task),
     ...oneOfEachShape(cell.nodes).map(added),
   ];

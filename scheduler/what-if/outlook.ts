@@ -2,13 +2,15 @@
  * When a waiting task will start: by what its scheduler does for those who wait long. Others are moved for it, or room is kept
  * where tasks end soonest. Pure.
  */
-import type { Task } from '../../api/kinds/resources.ts';
+import { isFinished, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
 import { soonestEnds } from '../ending-room.ts';
 import { roomByMoves } from '../moving-room.ts';
 import type { PlacedTask } from '../placed-task.ts';
+import { fewNames } from './few-names.ts';
 import type { ForkedCell } from './forked-cell.ts';
 
 export interface Outlook {
@@ -24,22 +26,68 @@ export interface OutlookTimes {
   nowMs: number;
   /** From when on a task that waits may have others moved for it. */
   movesAfterMs: number;
+  /** The longest deadline of tasks that may be placed before room is kept (longestToComeMs); absent: none come. */
+  toComeLastsMs?: number | undefined;
 }
 
 /** With those who leave the node for it. */
-interface Prospect extends Outlook {
+interface Prospect extends Omit<Outlook, 'event'> {
   leaving: readonly PlacedTask[];
+  how: 'move' | 'end';
+}
+
+/** Of the others that wait, and of those that batch jobs have yet to make. Undefined: none of them has a deadline. */
+export function longestToComeMs(
+  asked: Task,
+  { waiting, jobs }: { waiting: readonly Task[]; jobs: readonly Job[] },
+): number | undefined {
+  const own = jobOf(asked);
+  const isOther = (task: Task): boolean =>
+    task.metadata.uid !== asked.metadata.uid && (own === undefined || jobOf(task) !== own);
+  const specs = [
+    ...waiting.filter(isOther).map(({ spec }) => spec),
+    ...jobs.filter((job) => keyOf(job) !== own && makesMore(job)).map(({ spec }) => spec.template.spec),
+  ];
+  const seconds = specs.reduce(
+    (most, { activeDeadlineSeconds = 0 }) => Math.max(most, activeDeadlineSeconds),
+    0,
+  );
+  return seconds === 0 ? undefined : seconds * 1000;
+}
+
+function makesMore(job: Job): boolean {
+  const { succeeded = 0, replicas = 0 } = job.status;
+  return job.spec.type === 'Batch' && !isFinished(job) && succeeded + replicas < wantedTasks(job);
 }
 
 /** Undefined: nothing is known that would end its waiting. */
 export function outlookOf(cell: ForkedCell, task: Task, times: OutlookTimes): Outlook | undefined {
-  return toldOf(prospectOf(cell, schedulingTask(task), times));
+  const prospect = prospectOf(cell, schedulingTask(task), times);
+  return prospect && toldOf([prospect]);
 }
 
-function toldOf(prospect: Prospect | undefined): Outlook | undefined {
-  if (!prospect) return undefined;
-  const { leaving: _leaving, ...outlook } = prospect;
-  return outlook;
+/** When all of them have come true. */
+function toldOf(prospects: readonly Prospect[]): Outlook {
+  const who = (how: Prospect['how']): readonly PlacedTask[] =>
+    prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
+  const ending = who('end').map(({ job, key }) =>
+    job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`,
+  );
+  const moving = who('move').map(({ key }) => `task/${nameOf(key)}`);
+  const events = [
+    ...clauseOf(ending, { one: 'ends', many: 'end' }),
+    ...clauseOf(moving, { one: 'has moved elsewhere', many: 'have moved elsewhere' }),
+  ];
+  return {
+    fromMs: Math.max(...prospects.map(({ fromMs }) => fromMs)),
+    toMs: Math.max(...prospects.map(({ toMs }) => toMs)),
+    node: fewNames(prospects.map(({ node }) => node)),
+    event: events.join(' and '),
+  };
+}
+
+function clauseOf(names: readonly string[], { one, many }: { one: string; many: string }): string[] {
+  return names.length === 0 ? [] : [`${fewNames(names)} ${new Set(names).size === 1 ? one : many}`];
 }
 
 /** Of a gang, which starts when as many members as it needs have room at once. `members` wait. */
@@ -94,14 +142,7 @@ function togetherIn(
     });
     return false;
   });
-  if (!isWhole || prospects.length === 0) return undefined;
-  const joined = (of: (one: Prospect) => string): string => [...new Set(prospects.map(of))].join(', ');
-  return {
-    fromMs: Math.max(...prospects.map(({ fromMs }) => fromMs)),
-    toMs: Math.max(...prospects.map(({ toMs }) => toMs)),
-    node: joined(({ node }) => node),
-    event: joined(({ event }) => event),
-  };
+  return isWhole && prospects.length > 0 ? toldOf(prospects) : undefined;
 }
 
 function prospectOf(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Prospect | undefined {
@@ -122,36 +163,27 @@ function byMoves(
     0,
     ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
   );
-  const who = leaving.map(({ key }) => `task/${nameOf(key)}`).join(', ');
   // It has its turn once in that time.
   const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
-  return {
-    fromMs,
-    toMs,
-    node: room.node,
-    event: `${who} ${leaving.length === 1 ? 'has' : 'have'} moved elsewhere`,
-    leaving,
-  };
+  return { fromMs, toMs, node: room.node, how: 'move', leaving };
 }
 
-function byEnds(cell: ForkedCell, task: SchedulingTask, { nowMs }: OutlookTimes): Prospect | undefined {
+function byEnds(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Prospect | undefined {
   const soonest = soonestEnds(cell.tools, task);
   if (!soonest) return undefined;
   const { leaving, endsByMs, slot } = soonest;
-  const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cell, placed, nowMs)));
-  const who = [
-    ...new Set(
-      leaving.map(({ job, key }) => (job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`)),
-    ),
-  ];
-  const toMs = Math.max(0, endsByMs - nowMs);
-  return {
-    fromMs: Math.min(fromMs, toMs),
-    toMs,
-    node: cell.snapshot.names[slot] ?? '',
-    event: `${who.join(', ')} ${who.length === 1 ? 'ends' : 'end'}`,
-    leaving,
-  };
+  const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cell, placed, times.nowMs)));
+  const toMs = Math.max(0, endsByMs - times.nowMs, overtakenForMs(task, times));
+  return { fromMs: Math.min(fromMs, toMs), toMs, node: cell.snapshot.names[slot] ?? '', how: 'end', leaving };
+}
+
+/** Room is kept at its first turn after it has waited long. Until then others take what becomes free, and have their time. */
+function overtakenForMs(
+  { created }: SchedulingTask,
+  { nowMs, movesAfterMs, toComeLastsMs }: OutlookTimes,
+): number {
+  const keptInMs = (Date.parse(created) || nowMs) + 2 * movesAfterMs - nowMs;
+  return toComeLastsMs === undefined || keptInMs <= 0 ? 0 : keptInMs + toComeLastsMs;
 }
 
 function nameOf(key: string): string {

@@ -1,7 +1,13 @@
 /** When a waiting task will start, in the words of `gantry why`. */
 import { describe, expect, it } from 'vitest';
+import type { Job } from '../../../api/kinds/resources.ts';
 import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
-import { gangOutlookOf, outlookOf, outlookText } from '../../../scheduler/what-if/outlook.ts';
+import {
+  gangOutlookOf,
+  longestToComeMs,
+  outlookOf,
+  outlookText,
+} from '../../../scheduler/what-if/outlook.ts';
 import { nodeOf, type TaskWords, taskOf } from '../cell.ts';
 
 const nowMs = Date.parse('2030-01-01T01:00:00Z');
@@ -70,12 +76,43 @@ describe('a gang starts', () => {
   };
 
   it('when the last of those in the way has ended', () => {
-    expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1 ends, job/j0 ends, on n2, n1');
+    expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 end, on n2, n1');
   });
 
   it('at a time nobody knows when one of them need not end', () => {
     const endless = running('web-0', { job: 'web', nodeName: 'n3', requests: { memory: '4Gi' } }, '');
     const cell = cellOf(4200, 1200);
     expect(textOf(new ForkedCell(cell.nodes, [...cell.tasks, endless]))).toBeUndefined();
+  });
+});
+
+describe('before room is kept for a task', () => {
+  const a = { job: 'a', requests: { memory: '4Gi' }, activeDeadlineSeconds: 900 };
+  const cell = new ForkedCell(
+    [nodeOf('n1')],
+    [running('a-0', { ...a, nodeName: 'n1' }, '2030-01-01T00:46:00Z')],
+  );
+  const jobA = (completions: number) =>
+    ({
+      metadata: { namespace: 'default', name: 'a' },
+      spec: { type: 'Batch', completions, template: { spec: { activeDeadlineSeconds: 900 } } },
+      status: { succeeded: 1, replicas: 1 },
+    }) as Job;
+  const textOf = (created: string, toCome: Parameters<typeof longestToComeMs>[1]): string | undefined => {
+    const task = taskOf('large', { requests: { memory: '6Gi' }, created });
+    const outlook = outlookOf(cell, task, { ...times, toComeLastsMs: longestToComeMs(task, toCome) });
+    return outlook && outlookText(outlook);
+  };
+
+  it('its bound has the time of those who may still be placed before it', () => {
+    const bound = 'within 17 minutes, when job/a ends, on n1';
+    expect(textOf('2030-01-01T01:00:00Z', { waiting: [taskOf('a-1', a)], jobs: [] })).toBe(bound);
+    expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);
+  });
+
+  it('and has not when nobody comes, or once the room is kept', () => {
+    const bound = 'within 1 minute, when job/a ends, on n1';
+    expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(2)] })).toBe(bound);
+    expect(textOf('2030-01-01T00:57:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);
   });
 });

@@ -44,9 +44,21 @@ describe('a task that fits nowhere', () => {
     expect(why('8', [poolOf('big', '16', status as Partial<NodePool['status']>)])).toBe(said);
   });
 
+  it('hears of a hundred pools in one line', () => {
+    const pools = Array.from({ length: 100 }, (_, at) =>
+      poolOf(`p${at}`, '16', { wanted: at === 7 ? 0 : 3 }),
+    );
+    expect(why('32', pools)).toBe(
+      'no pool has a machine for it: p0, p1, p2, p3, p4 and 95 more (insufficient cpu)',
+    );
+    expect(why('8', pools)).toMatch(
+      /^pool p7 can fetch a machine for it[^;]*;[^;]*;[^;]*; 97 more pools have such machines$/,
+    );
+  });
+
   it('hears why no pool would help', () => {
     expect(why('32', [poolOf('small', '4'), poolOf('big', '16')])).toBe(
-      'no pool has a machine for it: small (insufficient cpu), big (insufficient cpu)',
+      'no pool has a machine for it: small, big (insufficient cpu)',
     );
     expect(why('8', [poolOf('big', '16')], 0)).toMatch(/^best-effort tasks run on what is left over/);
     expect(why('8', [])).toBeUndefined();

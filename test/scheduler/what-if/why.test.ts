@@ -219,3 +219,25 @@ describe('every counterfactual', () => {
     );
   });
 });
+
+describe('a task that a reservation keeps out', () => {
+  const words: CellWords = {
+    nodes: { n1: small },
+    running: { 'night-unit-0': { nodeName: 'n1', reservation: 'night', requests: { cpu: '2' } } },
+  };
+  const rest = ['when reservation default/night ends: n1', 'if one more node like n1 came: n1-more'];
+
+  it.each<Record<string, string>>([{}, { 'gantry.dev/reservation': 'nihgt' }])(
+    'hears of it, and of its label: %j',
+    (labels) => {
+      expect(texts(ask(words, { requests: { cpu: '1' }, labels }))).toEqual([
+        'if it had the label gantry.dev/reservation=night: n1',
+        ...rest,
+      ]);
+    },
+  );
+
+  it('hears of no label when it is of another namespace', () => {
+    expect(texts(ask(words, { requests: { cpu: '1' }, namespace: 'other' }))).toEqual(rest);
+  });
+});
