@@ -29,7 +29,7 @@ export { objectiveNames } from '../scheduler/moves/rebalance.ts';
 export { join as joinCluster, leave as leaveCluster, server } from './machines/commands.ts';
 export { moveData } from './members/move.ts';
 export { simLive } from './questions/live-trace.ts';
-export { homeless, planLoss } from './questions/loss-plan.ts';
+export { drainTroubles, planLoss } from './questions/loss-plan.ts';
 export { plan } from './questions/manifest-plan.ts';
 export { simPolicies } from './questions/policies.ts';
 export { whyQueued } from './questions/queue-why.ts';

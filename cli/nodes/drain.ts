@@ -43,7 +43,7 @@ export const drain: CommandFunction<DrainOptions> = async (context, args, option
     if (!options.force) refuseBareTasks(tasks);
     await cordon(context, [name], {});
     const staying = await perNodeJobs(session);
-    await tellWhoFitsNowhere(context, session, name);
+    await tellTroubles(context, session, name);
     await new Drain(context, session, { name, staying, ...times }).run();
     const left = tasks
       .filter((task) => staying.has(jobOf(task)) && task.metadata.deletionTimestamp === undefined)
@@ -54,14 +54,16 @@ export const drain: CommandFunction<DrainOptions> = async (context, args, option
   });
 };
 
-/** Before it begins: their stand-ins, or what is made in their place, will wait. */
-async function tellWhoFitsNowhere(context: CommandContext, { client }: Session, node: string): Promise<void> {
-  const { homeless } = await context.localCluster();
-  const tasks = await homeless(client, node, context.io);
+/** Before it begins: who fits nowhere else, and which services will be away for a while. */
+async function tellTroubles(context: CommandContext, { client }: Session, node: string): Promise<void> {
+  const { drainTroubles } = await context.localCluster();
+  const { homeless: tasks, gaps } = await drainTroubles(client, node, context.io);
   for (const { task, why } of tasks.slice(0, namedAtMost))
     context.io.err(`${task} fits on no other node: ${why}\n`);
   if (tasks.length > namedAtMost)
     context.io.err(`${tasks.length - namedAtMost} more tasks fit on no other node\n`);
+  for (const gap of gaps.slice(0, namedAtMost)) context.io.err(`${gap}\n`);
+  if (gaps.length > namedAtMost) context.io.err(`so do ${gaps.length - namedAtMost} more jobs\n`);
 }
 
 function refuseBareTasks(tasks: readonly Task[]): void {

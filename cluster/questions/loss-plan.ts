@@ -4,11 +4,12 @@
  */
 
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
+import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import { disruptionBudget } from '../../api/kinds/jobs/job-state.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { keyOf } from '../../api/meta/object-meta.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Output } from '../../cli/output/output.ts';
 import type { Client } from '../../client/client.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
@@ -35,7 +36,7 @@ export async function planLoss(options: LossOptions, output: Output): Promise<nu
   const profile = await profileOfScheduler(client, options, output);
   const gone = new Set(targets.flatMap((target) => nodesOf(cell.nodes, target)));
   const { lost, ours } = withoutNodes({ ...cell, profile }, gone);
-  const unowned = lost.filter(({ spec }) => spec.job === undefined).map(keyOf);
+  const unowned = lost.filter((task) => !isMadeAnew(task)).map(keyOf);
   const held =
     kind === 'drain'
       ? heldBack(
@@ -43,23 +44,48 @@ export async function planLoss(options: LossOptions, output: Output): Promise<nu
           lost.filter(({ metadata }) => !metadata.deletionTimestamp),
         )
       : [];
-  output.out(json ? asJson({ gone, ours, unowned, held }) : asText({ gone, ours, unowned, held }));
+  const gaps = kind === 'drain' ? gapsOf(cell, gone, ours) : [];
+  output.out((json ? asJson : asText)({ gone, ours, unowned, held, gaps }));
   return ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
 }
 
-/** The tasks that could go nowhere else if the node was drained, each with why; none for those who may not read the cell. */
-export async function homeless(
-  client: Client,
-  node: string,
-  output: Output,
-): Promise<{ task: string; why: string }[]> {
+export interface DrainTroubles {
+  /** The tasks that could go nowhere else, each with why. */
+  homeless: { task: string; why: string }[];
+  /** Of each service that would be away for a while, a sentence. */
+  gaps: string[];
+}
+
+/** If the node was drained; none for those who may not read the cell. */
+export async function drainTroubles(client: Client, node: string, output: Output): Promise<DrainTroubles> {
   const cell = await ifReadable(readLiveCell(client), output);
-  if (!cell) return [];
+  if (!cell) return { homeless: [], gaps: [] };
   const profile = await profileOfScheduler(client, {}, output);
-  const { ours } = withoutNodes({ ...cell, profile }, new Set([node]));
-  return ours.flatMap((one) =>
+  const gone = new Set([node]);
+  const { ours } = withoutNodes({ ...cell, profile }, gone);
+  const homeless = ours.flatMap((one) =>
     one.node === undefined ? [{ task: keyOf(one.task), why: one.explanation.message }] : [],
   );
+  return { homeless, gaps: gapsOf(cell, gone, ours) };
+}
+
+/** Services that serve only on these nodes and get no stand-ins. Of those that fit nowhere else, worse is said. */
+function gapsOf(
+  { jobs, tasks }: LiveCell,
+  gone: ReadonlySet<string>,
+  ours: readonly PlannedTask[],
+): string[] {
+  const jobOf = ({ metadata, spec }: Task): string => `${metadata.namespace}/${spec.job}`;
+  const serving = tasks.filter((task) => isServing(task) && !task.metadata.deletionTimestamp);
+  const here = new Set(serving.filter(({ spec }) => gone.has(spec.nodeName ?? '')).map(jobOf));
+  const elsewhere = new Set(serving.filter(({ spec }) => !gone.has(spec.nodeName ?? '')).map(jobOf));
+  const moving = new Set(ours.filter(({ node }) => node !== undefined).map(({ task }) => jobOf(task)));
+  return jobs.flatMap((job) => {
+    const key = keyOf(job);
+    if (job.spec.type !== 'Service' || !here.has(key) || elsewhere.has(key) || !moving.has(key)) return [];
+    const why = whyNoStandIn(job);
+    return why === undefined ? [] : [`job ${key} runs nowhere else, and moves without a stand-in: ${why}`];
+  });
 }
 
 /** The tasks of the nodes that would have to go, and what would become of those that are made anew. */
@@ -74,7 +100,7 @@ function withoutNodes(
   const lost = cell.tasks.filter(
     (task) => isLost(task) && !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`),
   );
-  const moving = lost.filter(({ spec, metadata }) => spec.job !== undefined && !metadata.deletionTimestamp);
+  const moving = lost.filter((task) => isMadeAnew(task) && !task.metadata.deletionTimestamp);
   const left = cell.tasks.filter((task) => !isLost(task));
   const nodes = cell.nodes.filter(({ metadata }) => !gone.has(metadata.name));
   const copies = new Set(moving.map(madeAnew));
@@ -93,6 +119,11 @@ function nodesOf(nodes: readonly Node[], target: string): string[] {
     'NotFound',
     value === undefined ? `nodes "${target}" not found` : `no node has ${target}`,
   );
+}
+
+/** By its job, its reservation or another controller. */
+function isMadeAnew(task: Task): boolean {
+  return task.spec.job !== undefined || controllerOf(task) !== undefined;
 }
 
 /** As its job would make it again. */
@@ -129,19 +160,24 @@ interface Findings {
   /** Tasks that no job makes again. */
   unowned: readonly string[];
   held: readonly string[];
+  gaps: readonly string[];
 }
 
-function asText({ gone, ours, unowned, held }: Findings): string {
+function asText({ gone, ours, unowned, held, gaps }: Findings): string {
   const placed = ours.filter(({ node }) => node !== undefined).length;
   const nodes = gone.size === 1 ? `node ${[...gone].join()}` : `${gone.size} nodes`;
   const summary = [
     `without ${nodes}: ${placed} of ${ours.length} tasks would go elsewhere`,
     ...troubles(ours),
   ];
-  const notes = [...held, ...unowned.map((key) => `task ${key} has no job: nobody would make it again`)];
+  const notes = [
+    ...held,
+    ...gaps,
+    ...unowned.map((key) => `task ${key} has no job: nobody would make it again`),
+  ];
   return `${planTable(ours)}${summary.join(', ')}\n${notes.map((note) => `${note}\n`).join('')}`;
 }
 
-function asJson({ gone, ours, unowned, held }: Findings): string {
-  return `${JSON.stringify({ nodes: [...gone], tasks: plannedAsData(ours), unowned, held }, null, 4)}\n`;
+function asJson({ gone, ours, unowned, held, gaps }: Findings): string {
+  return `${JSON.stringify({ nodes: [...gone], tasks: plannedAsData(ours), unowned, held, gaps }, null, 4)}\n`;
 }

@@ -7,9 +7,7 @@ import type { PlannedTask } from '../../scheduler/what-if/plan-tasks.ts';
 export function planTable(planned: readonly PlannedTask[]): string {
   const groups = new Map<string, { count: number; cells: [job: string, node: string, why: string] }>();
   for (const one of planned) {
-    const { job } = one.task.spec;
-    const owner = job === undefined ? `task/${one.task.metadata.name}` : `job/${job}`;
-    const cells: [string, string, string] = [owner, one.node ?? '<none>', whyText(one)];
+    const cells: [string, string, string] = [ownerOf(one.task), one.node ?? '<none>', whyText(one)];
     const key = [one.task.metadata.namespace, ...cells].join('\n');
     const group = groups.get(key);
     if (group) group.count++;
@@ -17,6 +15,11 @@ export function planTable(planned: readonly PlannedTask[]): string {
   }
   const rows = [...groups.values()].map(({ count, cells: [job, node, why] }) => [job, `${count}`, node, why]);
   return rows.length > 0 ? `${formatTable([['JOB', 'TASKS', 'NODE', 'WHY'], ...rows])}\n` : '';
+}
+
+function ownerOf({ metadata, spec: { job, reservation } }: PlannedTask['task']): string {
+  if (reservation !== undefined) return `reservation/${reservation}`;
+  return job === undefined ? `task/${metadata.name}` : `job/${job}`;
 }
 
 function whyText(one: PlannedTask): string {

@@ -2,12 +2,12 @@
  * `gantry plan rebalance` and `gantry rebalance`: moves that make the cell better, decided by the scheduler's code on a
  * copy of it. They are made one at a time, and each is decided anew on the cell as it is then.
  */
-import { isLeaving, placeKeyOf } from '../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, placeKeyOf, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../api/meta/clock.ts';
-import { keyOf } from '../../api/meta/object-meta.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Output } from '../../cli/output/output.ts';
 import { formatTable } from '../../cli/output/table.ts';
 import type { Client } from '../../client/client.ts';
@@ -37,6 +37,8 @@ export interface RebalanceRun extends RebalanceRequest {
 }
 
 const pauseMs = 500;
+const lookedAtMost = 50;
+const namedAtMost = 10;
 
 async function movesNow(
   { client, objectives, ...request }: RebalanceRequest,
@@ -50,15 +52,49 @@ async function movesNow(
   return planMoves({ ...live, profile }, waitingTasks(live.tasks), options);
 }
 
+interface HeldBack {
+  job: string;
+  why: string;
+  /** What the first of its moves would bring. */
+  gain: string;
+}
+
+/** Services whose moves would gain something, and are not made for their gaps. */
+async function heldBack(request: RebalanceRequest, output: Output): Promise<HeldBack[]> {
+  if (request.allowGaps) return [];
+  // What there is to warn of has been said.
+  const moves = await movesNow(
+    { ...request, allowGaps: true },
+    { ...output, err: () => {} },
+    { atMost: lookedAtMost },
+  );
+  const gapped = moves.filter(({ standIn }) => !standIn);
+  if (gapped.length === 0) return [];
+  const { items: jobs } = await request.client.list(Job);
+  return jobs.flatMap((job) => {
+    const move = gapped.find(({ task }) => controllerOf(task)?.uid === job.metadata.uid);
+    const why = move && whyNoStandIn(job);
+    return move && why !== undefined ? [{ job: keyOf(job), why, gain: move.gain }] : [];
+  });
+}
+
+function heldText(held: readonly HeldBack[]): string {
+  const lines = held
+    .slice(0, namedAtMost)
+    .map(({ job, why, gain }) => `job ${job} moves only with --allow-gaps, as ${why}; to gain: ${gain}\n`);
+  return `${lines.join('')}${held.length > namedAtMost ? `so do ${held.length - namedAtMost} more jobs\n` : ''}`;
+}
+
 /** Changes nothing. */
 export async function planRebalance(
   { json, ...request }: RebalanceRequest & { json: boolean },
   output: Output,
 ): Promise<number> {
   const moves = await movesNow(request, output);
+  const held = await heldBack(request, output);
   if (json) {
     const data = moves.map(({ task, ...move }) => ({ task: keyOf(task), ...move }));
-    output.out(`${JSON.stringify({ moves: data }, null, 4)}\n`);
+    output.out(`${JSON.stringify({ moves: data, held }, null, 4)}\n`);
     return 0;
   }
   const rows = moves.map(({ task, from, to, gain, standIn }) => [
@@ -69,13 +105,14 @@ export async function planRebalance(
     gain,
   ]);
   const table = rows.length === 0 ? '' : `${formatTable([['TASK', 'FROM', 'TO', 'HOW', 'GAIN'], ...rows])}\n`;
-  output.out(`${table}${summary(moves.length, request)}\n`);
+  output.out(`${table}${summary(moves.length, request, held.length > 0)}\n${heldText(held)}`);
   return 0;
 }
 
-function summary(count: number, { objectives, atMost }: RebalanceRequest): string {
+/** `someStay`: there are moves that would gain something and are not among these. */
+function summary(count: number, { objectives, atMost }: RebalanceRequest, someStay: boolean): string {
   const aims = objectives.join(', ');
-  if (count === 0) return `no move would gain anything (${aims})`;
+  if (count === 0 && !someStay) return `no move would gain anything (${aims})`;
   const more = count >= atMost ? '; more may follow' : '';
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
@@ -96,7 +133,8 @@ export async function rebalance(run: RebalanceRun, output: Output): Promise<numb
       output.err(`${keyOf(move.task)} stays on ${move.from}: ${problem}\n`);
     }
   }
-  output.out(`${summary(made, run)}\n`);
+  const held = signal.aborted ? [] : await heldBack(run, output);
+  output.out(`${summary(made, run, held.length + staying.size > 0)}\n${heldText(held)}`);
   return staying.size > 0 || signal.aborted ? 1 : 0;
 }
 

@@ -69,6 +69,9 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<Ran> {
   });
 }
 
+const gapOf = (job: string): string =>
+  `job default/${job} runs nowhere else, and moves without a stand-in: spec.update.maxSurge is 0\n`;
+
 describe('drain', () => {
   it('cordons, and evicts band after band, the lowest first', async () => {
     await addNode();
@@ -84,7 +87,7 @@ describe('drain', () => {
         'default/sums-0-0 evicted (batch)\n' +
         'default/web-0-0 evicted (production)\n' +
         'node/n1 drained\n',
-      err: '',
+      err: gapOf('spare') + gapOf('sums') + gapOf('web'),
     });
     expect((await line.gantry('get node n1')).out).toContain('SchedulingDisabled');
   });
@@ -108,7 +111,7 @@ describe('drain', () => {
     const { code, out, err } = await drain('--timeout 20s');
     expect(code).toBe(1);
     expect(out).toBe('node/n1 cordoned\ndefault/sums-0-0 evicted (batch)\n');
-    expect(err).toMatch(/^default\/web-0-0 waits: Cannot evict web-0-0 as it would violate/);
+    expect(err).toMatch(/^default\/web-0-0 waits: Cannot evict web-0-0 as it would violate/m);
     expect(err).toMatch(
       /error: the time is over; node n1 takes no new tasks, and still has default\/web-0-0 \(Cannot/,
     );
@@ -127,6 +130,26 @@ describe('drain', () => {
     // A task that does not let go keeps nobody from his turn, but the node is not drained.
     expect(code).toBe(1);
     expect(line.cluster.clock.monotonicMs() - startMs).toBeLessThan(45_000);
+  });
+
+  it('is planned with the services that would be away, and with the units of reservations', async () => {
+    await addNode();
+    await addNode('n2');
+    await runs('web', 'production');
+    await runs('surges', 'production', 1, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
+    const owner = {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Reservation',
+      name: 'night',
+      uid: 'a',
+      controller: true,
+    };
+    await runTask('night-unit-0', { reservation: 'night', containers: [container] }, [owner]);
+    const { out } = await line.gantry('plan drain n1');
+    expect(out).toMatch(/^reservation\/night +1 +n2$/m);
+    expect(out.slice(out.indexOf('without node'))).toBe(
+      `without node n1: 3 of 3 tasks would go elsewhere\n${gapOf('web')}`,
+    );
   });
 
   it('says first who fits on no other node', async () => {

@@ -26,5 +26,5 @@ it('an empty cell has nothing to gain', async () => {
   const nothing = 'no move would gain anything (room, spread)\n';
   expect(await line.gantry('plan rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(await line.gantry('rebalance')).toEqual({ code: 0, out: nothing, err: '' });
-  expect(JSON.parse((await line.gantry('rebalance --dry-run -o json')).out)).toEqual({ moves: [] });
+  expect(JSON.parse((await line.gantry('rebalance --dry-run -o json')).out)).toEqual({ moves: [], held: [] });
 });

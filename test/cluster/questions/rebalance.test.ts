@@ -47,7 +47,7 @@ const ready = (tasks: readonly Task[]): number =>
   tasks.filter(({ metadata, status }) => !metadata.deletionTimestamp && status.phase === 'Running').length;
 
 /** A service of two on n1, and n2, which has come back since. */
-async function serveTogether(): Promise<void> {
+async function serveTogether(maxSurge = 1): Promise<void> {
   const { client } = cell.cluster;
   await cell.createNode('n1');
   await client.create(Job, {
@@ -55,7 +55,7 @@ async function serveTogether(): Promise<void> {
     spec: {
       type: 'Service',
       replicas: 2,
-      update: { maxSurge: 1, progressDeadlineSeconds: 10 },
+      update: { maxSurge, progressDeadlineSeconds: 10 },
       disruption: { maxUnavailable: 0 },
       template: { spec: { containers: [{ name: 'main', command: ['true'] }] } },
     },
@@ -105,7 +105,8 @@ it('moves a service apart with all its tasks ready at any time, and finds nothin
 
 it('gives up a task whose stand-in is never ready, and says so', async () => {
   await serveTogether();
-  const { code, err, fewest } = await run('n2');
+  const { code, out, err, fewest } = await run('n2');
+  expect(out).toBe('0 moves (room, spread)\n');
   expect(err).toContain('default/web-0-0 stays on n1: no other was ready in its place in time\n');
   expect({ code, fewest }).toEqual({ code: 1, fewest: 2 });
 });
@@ -114,4 +115,14 @@ it('goes on when the node it was about to move to is gone', async () => {
   await serveTogether();
   await cell.cluster.client.delete(Node, { name: 'n2' });
   expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
+});
+
+it('names a service that would gain by a move and may not surge', async () => {
+  await serveTogether(0);
+  expect(await run()).toMatchObject({
+    code: 0,
+    out:
+      '0 moves (room, spread)\n' +
+      'job default/web moves only with --allow-gaps, as spec.update.maxSurge is 0; to gain: job/web has 2 of its 2 tasks on n1; then 1\n',
+  });
 });
