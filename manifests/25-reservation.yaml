@@ -1,4 +1,4 @@
-# Room for the nightly report, set aside on one node: best-effort work may borrow it, services cannot take it.
+# Room for the nightly report, set aside on nodes: batch and best-effort work may borrow it, production cannot take it.
 apiVersion: gantry.dev/v1
 kind: Reservation
 metadata:
