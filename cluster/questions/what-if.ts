@@ -26,6 +26,7 @@ import {
 } from '../../scheduler/what-if/outlook.ts';
 import { type CellCopy, type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { whyNoMachine } from '../../scheduler/what-if/pool-why.ts';
+import { whyNoUnit } from '../../scheduler/what-if/reservation-ideas.ts';
 import { type Why, whyPending } from '../../scheduler/what-if/why.ts';
 import { isHeld } from '../control-plane-status.ts';
 import { whyLeaving } from './leaving-why.ts';
@@ -76,10 +77,11 @@ export async function why(options: WhyOptions, output: Output): Promise<number> 
       : outlookOf(cell, task, times);
   const message = await nextStep(client, task, { answer, together });
   const pools = answer.fits || message !== undefined ? undefined : await machineFor(client, task, cell);
+  const reservation = answer.fits ? undefined : whyNoUnit(cell, task);
   output.out(
     json
-      ? asJson({ task: keyOf(task), message, pools, ...answer, outlook, together })
-      : whyText(task, answer, { message, pools, outlook }),
+      ? asJson({ task: keyOf(task), message, reservation, pools, ...answer, outlook, together })
+      : whyText(task, answer, { message, reservation, pools, outlook }),
   );
   return 0;
 }
@@ -174,14 +176,16 @@ function whyTable({ node, scores }: RankedNode): string[] {
 
 interface Prospects {
   message: string | undefined;
+  reservation: string | undefined;
   pools: string | undefined;
   outlook: Outlook | undefined;
 }
 
-function whyText(task: Task, answer: Why, { message, pools, outlook }: Prospects): string {
+function whyText(task: Task, answer: Why, { message, reservation, pools, outlook }: Prospects): string {
   if (answer.fits || message !== undefined) return `task ${keyOf(task)} is pending: ${message}\n`;
   const { explanation, counterfactuals } = answer;
   const lines = [`task ${keyOf(task)} is pending: ${explanation.reason}`, `  ${explanation.message}`];
+  if (reservation !== undefined) lines.push(`  ${reservation}`);
   if (pools !== undefined) lines.push(`  ${pools}`);
   if (outlook) lines.push(`  it starts ${outlookText(outlook)}`);
   if (explanation.rejected.length > 0) {

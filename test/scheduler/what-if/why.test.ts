@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import type { Counterfactual } from '../../../scheduler/what-if/counterfactual.ts';
 import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { whyNoUnit } from '../../../scheduler/what-if/reservation-ideas.ts';
 import { whyPending } from '../../../scheduler/what-if/why.ts';
 import { type NodeWords, nodeOf, type TaskWords, taskOf } from '../cell.ts';
 
@@ -240,4 +241,27 @@ describe('a task that a reservation keeps out', () => {
   it('hears of no label when it is of another namespace', () => {
     expect(texts(ask(words, { requests: { cpu: '1' }, namespace: 'other' }))).toEqual(rest);
   });
+});
+
+it.each<[string, Record<string, string>, string | undefined]>([
+  ['night', { cpu: '500m' }, undefined],
+  ['night', { cpu: '2' }, 'no unit of reservation default/night has enough left for it'],
+  [
+    'night',
+    { cpu: '1', memory: '1Gi' },
+    'it asks for more than a unit of reservation default/night keeps: memory 1Gi of 0',
+  ],
+  ['nihgt', { cpu: '1' }, 'its label names reservation default/nihgt, which keeps no room or does not exist'],
+])('a task with the label %s that asks for %j hears why no unit takes it', (name, requests, said) => {
+  const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });
+  const { nodes, tasks } = objectsOf({
+    nodes: { n1: small },
+    running: {
+      'night-unit-0': { nodeName: 'n1', reservation: 'night', requests: { cpu: '2' } },
+      guest: { nodeName: 'n1', unit: 'night-unit-0', labels: labelsOf('night'), requests: { cpu: '1' } },
+    },
+  });
+  expect(whyNoUnit(new ForkedCell(nodes, tasks), taskOf('asked', { requests, labels: labelsOf(name) }))).toBe(
+    said,
+  );
 });
