@@ -155,9 +155,7 @@ function boundText(task: Task, nodes: readonly RankedNode[]): string {
   if (delay !== undefined) lines.unshift(`task ${keyOf(task)} is ${task.status.phase}: ${delay}`);
   const shown = nodes.filter((_node, at) => at < shownNodes || at === position);
   if (shown.length > 0) {
-    const plugins = shown[0]!.scores.map(({ plugin, weight }) =>
-      weight === 1 ? plugin : `${plugin}×${weight}`,
-    );
+    const plugins = shown[0]!.scores.map(scoreHead);
     const rows = shown.map(({ node, score, scores }) => [
       node,
       `${score}`,
@@ -167,6 +165,11 @@ function boundText(task: Task, nodes: readonly RankedNode[]): string {
     lines.push('', ...whyTable(nodes[Math.max(0, position)]!));
   }
   return `${lines.join('\n')}\n`;
+}
+
+function scoreHead({ plugin, weight }: RankedNode['scores'][number]): string {
+  if (weight === 0) return `${plugin} (ties)`;
+  return weight === 1 ? plugin : `${plugin}×${weight}`;
 }
 
 function whyTable({ node, scores }: RankedNode): string[] {

@@ -33,7 +33,7 @@ export class Arrivals {
     // Whoever was sent to it while it rests had no other pool; its controller pauses between attempts.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
     if (!isLate && !hasFailed) return;
-    expected.late = `${sinceMs.length} did not come (${outage ?? 'they take too long'}): other pools come first for a while`;
+    expected.late = `${sinceMs.length} did not come (${outage ?? 'they take too long'}): for a while it is asked only for what no other pool can serve`;
     sinceMs.length = 0;
     expected.restsUntilMs = nowMs + Math.min(longestRestMs, firstRestMs * 2 ** expected.failures++);
   }

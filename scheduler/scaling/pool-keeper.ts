@@ -1,6 +1,7 @@
 /**
  * Keeps the pools in step with the work while this process leads: looks at them every ten seconds, and soon after tasks
- * fit nowhere, and writes to the status of each how many machines it is to have. A controller does the rest.
+ * fit nowhere or a pool is new or changed, and writes to the status of each how many machines it is to have. A controller
+ * does the rest.
  *
  *   informers ──▶ copy of the cell ──look──▶ status.wanted, status.leaving, status.reason
  *
@@ -64,6 +65,7 @@ export class PoolKeeper {
   readonly #announced = new Set<string>();
   #copy: Copy | undefined;
   #isDue = false;
+  #leavePools: (() => void) | undefined;
 
   constructor(options: PoolKeeperOptions) {
     this.#options = options;
@@ -73,18 +75,27 @@ export class PoolKeeper {
   }
 
   start(): this {
+    this.#leavePools = this.#options.pools.onChange((change) => {
+      const { generation } = change.object.metadata;
+      if (change.type !== 'updated' || change.old.metadata.generation !== generation) this.#wakeSoon();
+    });
     this.#loop.start();
     return this;
   }
 
   async stop(): Promise<void> {
+    this.#leavePools?.();
     await this.#loop.stop();
     this.#dropCopy();
   }
 
   /** Tasks fit nowhere. */
   lookSoon(): void {
-    if (this.#isDue || !this.#copy) return;
+    if (this.#copy) this.#wakeSoon();
+  }
+
+  #wakeSoon(): void {
+    if (this.#isDue) return;
     this.#isDue = true;
     this.#options.clock.after(soonMs, () => {
       this.#isDue = false;

@@ -43,3 +43,16 @@ it('a task that fits nowhere makes its pool grow, and an idle machine leaves', a
   await cell.reportStopped('waits');
   await statusBecomes('big', { wanted: 0, leaving: ['m1'], reason: '1 less, as nobody needs it' });
 });
+
+it('the first pool of a cluster is looked at within seconds, not at the next round', async () => {
+  const { clock } = cell.cluster;
+  cell.startScheduler();
+  await cell.createNode('n1');
+  await cell.createTask('runs');
+  await cell.createTask('waits', { requests: { cpu: '60' }, priority: 100_000 });
+  await cell.cluster.until(async () => (await cell.nodeOfTask('runs')) === 'n1');
+  const madeMs = clock.monotonicMs();
+  await createPool('big', { template: { cpu: '64', memory: '8Gi', resources: {}, labels: {}, taints: [] } });
+  await statusBecomes('big', { wanted: 1 });
+  expect(clock.monotonicMs() - madeMs).toBeLessThan(3000);
+});
