@@ -9,6 +9,7 @@ import type { CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { type Located, namedObjects } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
+import { isUnchanged } from '../objects/unchanged.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 
@@ -36,7 +37,7 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
     });
     if (format.type !== 'table')
       return printObjects(context.io, [{ resource, object }], { format, single: true });
-    const same = object.metadata.resourceVersion === before.metadata.resourceVersion && dryRun === 'none';
+    const same = dryRun === 'none' && isUnchanged(before, object, change);
     context.io.out(
       `${shownName(resource, key.name)} patched${same ? ' (no change)' : ''}${dryRunSuffix(dryRun)}\n`,
     );

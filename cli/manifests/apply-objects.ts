@@ -5,6 +5,7 @@
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
+import { isUnchanged } from '../objects/unchanged.ts';
 import { UsageError } from '../output/failure.ts';
 import type { WantedObject } from './manifest-objects.ts';
 import { sparingReplicas } from './scaled-replicas.ts';
@@ -112,8 +113,9 @@ async function take(client: Client, steps: readonly Step[], parameters: WritePar
   return steps.map((step) => {
     if (!step.write) return step;
     const object = answers.next().value as AnyObject;
+    const { before, write } = step;
     const isSame =
-      !parameters.dryRun && object.metadata.resourceVersion === step.object.metadata.resourceVersion;
+      !parameters.dryRun && before && write.verb === 'patch' && isUnchanged(before, object, write.patch);
     return { ...step, object, verb: isSame ? 'unchanged' : step.verb };
   });
 }

@@ -100,12 +100,8 @@ describe('the manifests', () => {
       await cluster.succeed('apply', '-f', `manifests/${file}`);
       for (const command of outcomes[file] ?? []) await cluster.succeed(...command, '--timeout=60s');
       const { stdout } = await cluster.succeed('apply', '-f', `manifests/${file}`);
-      expect(
-        stdout
-          .trim()
-          .split('\n')
-          .every((line) => line.endsWith('unchanged')),
-      ).toBe(true);
+      const lines = stdout.trim().split('\n');
+      expect(lines.filter((line) => !line.endsWith('unchanged'))).toEqual([]);
       await cluster.succeed('delete', '-f', `manifests/${file}`, '--timeout=60s');
     },
   );
