@@ -66,7 +66,13 @@ test('canaries have their share until they are promoted, and longer than their t
 
   await change({ template: templateOf('v1') });
   await isToEnd('web-0-1');
-  await shareIs('web:0-0=5');
+  // Who is to end gets no more requests, so the share may go from then on, and no sooner.
+  await shareIs(undefined);
+  const [told, unshared] = await Promise.all([
+    plane.client.get(Task, { namespace: 'default', name: 'web-0-1' }),
+    plane.client.get(Service, key),
+  ]);
+  expect(Number(unshared.metadata.resourceVersion)).toBeGreaterThan(Number(told.metadata.resourceVersion));
   await plane.end('web-0-1');
   await has('web-0-2', 'web-1-0');
   await plane.report(['web-0-2'], 'Running');
