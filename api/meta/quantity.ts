@@ -190,6 +190,11 @@ export function addAmounts(sum: ResourceAmounts, amounts: ResourceAmounts, times
   for (const name in amounts) sum[name] = (sum[name] ?? 0) + amounts[name]! * times;
 }
 
+/** Whether there is no more of any resource than `most` has of it. */
+export function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
+  return Object.entries(amounts).every(([name, amount]) => amount <= (most[name] ?? 0));
+}
+
 /** Of each resource the larger amount. */
 export function largerAmounts(one: ResourceAmounts, other: ResourceAmounts): ResourceAmounts {
   const larger = { ...one };

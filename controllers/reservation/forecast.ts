@@ -3,7 +3,7 @@
  * displaced, and which tasks have a deadline. An upper bound, as affinity to other tasks is left out. Pure.
  */
 import { deadlineOf } from '../../api/kinds/jobs/job-state.ts';
-import { bandOf, victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines, victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
 import type { Taint } from '../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { matchesNodeTerms, tolerates } from '../../api/kinds/nodes/node-match.ts';
@@ -56,8 +56,7 @@ interface Room {
 
 export function forecast(wish: Wish, cell: CellView, atMs: number): Forecast {
   const size = resourceAmounts(wish.spec.resources);
-  // No machine is fetched for best-effort work.
-  const pools = bandOf(wish.priority) === 'best-effort' ? [] : cell.pools.filter((pool) => suits(wish, pool));
+  const pools = isWorthMachines(wish.priority) ? cell.pools.filter((pool) => suits(wish, pool)) : [];
   const rooms = [...roomsOfNodes(wish, cell), ...pools.map((pool) => roomToFetch(pool, cell.nodes))];
   const takenAt = (tasks: readonly Task[], ms: number): ResourceAmounts => {
     const taken: ResourceAmounts = {};
@@ -83,7 +82,7 @@ export function forecast(wish: Wish, cell: CellView, atMs: number): Forecast {
 
 function roomsOfNodes(wish: Wish, { nodes, tasksOn, passing }: CellView): Room[] {
   const limit = victimLimit(wish.priority);
-  const isFetchedFor = bandOf(wish.priority) !== 'best-effort';
+  const isFetchedFor = isWorthMachines(wish.priority);
   return nodes
     .filter((node) => isOpen(node) && isSuitable(wish.spec, node))
     .map(({ metadata: { name }, status }) => ({

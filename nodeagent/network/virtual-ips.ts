@@ -6,7 +6,7 @@ import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
 import { allottedAddresses, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
-import { wakesAnnotation } from '../../api/kinds/services/service-labels.ts';
+import { wokenJobs } from '../../api/kinds/services/service-labels.ts';
 import {
   canonicalAddress,
   familyNames,
@@ -80,8 +80,8 @@ function rulesOf({ metadata, spec }: Service, { slicesOf, node }: VirtualIpInput
 }
 
 function wakesOf({ metadata }: Pick<Service, 'metadata'>): Pick<ServicePortRule, 'wakes'> {
-  const jobs = metadata.annotations?.[wakesAnnotation];
-  return jobs ? { wakes: jobs.split(',').map((job) => `${metadata.namespace}/${job}`) } : {};
+  const wakes = wokenJobs(metadata);
+  return wakes.length > 0 ? { wakes } : {};
 }
 
 /** A port without an endpoint is one nobody listens on: the kernel refuses by itself. */

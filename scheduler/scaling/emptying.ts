@@ -3,7 +3,7 @@
  * others, all of them, within their budgets. Each that is found counts as gone for the next one, so all of them can
  * go together.
  */
-import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines } from '../../api/kinds/jobs/priority-bands.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
@@ -113,7 +113,7 @@ function isLeftBehind(task: Task): boolean {
   if (task.metadata.deletionTimestamp !== undefined) return true;
   if (task.spec.reservation !== undefined) return false;
   const priority = task.spec.priority;
-  if (priority !== undefined && bandOf(priority) === 'best-effort') return true;
+  if (priority !== undefined && !isWorthMachines(priority)) return true;
   return isTied({ nodeAffinity: task.spec.affinity?.nodeAffinity ?? {} });
 }
 

@@ -7,7 +7,7 @@
  * Pure but for its memory of times: the same looks at the same times give the same decisions.
  * Invariant: after a look, the copy is as it was.
  */
-import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines } from '../../api/kinds/jobs/priority-bands.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
 import { Arrivals } from './arrivals.ts';
@@ -187,11 +187,6 @@ function reasonOf({
     ...(going > 0 ? [`${going} less, as nobody needs ${going === 1 ? 'it' : 'them'}`] : []),
     ...(late === undefined ? [] : [late]),
   ].join('; ');
-}
-
-/** Best-effort work runs on what is left over: nobody fetches a machine for it, nor keeps one. */
-export function isWorthMachines(priority: number): boolean {
-  return bandOf(priority) !== 'best-effort';
 }
 
 export function membersOf({ nodes, leaving }: Pick<Pool, 'nodes' | 'leaving'>): Pool['nodes'] {

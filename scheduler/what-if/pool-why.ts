@@ -1,5 +1,5 @@
 /** What the pools of machines can do for a task that fits nowhere: one is on its way, one could be fetched, or none would help. */
-import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines } from '../../api/kinds/jobs/priority-bands.ts';
 import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import { templateNode } from '../../api/kinds/nodes/pool-template.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
@@ -15,7 +15,7 @@ export function whyNoMachine(
 ): string | undefined {
   const all = pools.filter(({ metadata }) => !metadata.deletionTimestamp);
   if (all.length === 0) return undefined;
-  if (task.spec.priority !== undefined && bandOf(task.spec.priority) === 'best-effort')
+  if (task.spec.priority !== undefined && !isWorthMachines(task.spec.priority))
     return 'best-effort tasks run on what is left over: no machine is fetched for them';
   const helpful = all.filter((pool) => wouldHelp(cell, task, pool));
   if (helpful.length === 0) return `no pool has a machine for it: ${lacksOf(task, all)}`;

@@ -26,6 +26,11 @@ export function bandOf(priority: number): Band {
   return bands.find((band) => priority >= band.priority)?.name ?? 'best-effort';
 }
 
+/** Best-effort work runs on what is left over: nobody fetches a machine for it, nor keeps one. */
+export function isWorthMachines(priority: number): boolean {
+  return bandOf(priority) !== 'best-effort';
+}
+
 /** Of the highest band 0, of each lower one more. */
 export function bandRank(priority: number): number {
   return bands.findIndex(({ name }) => name === bandOf(priority));

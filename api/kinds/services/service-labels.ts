@@ -16,6 +16,12 @@ export const ipv6RangeAnnotation = 'gantry.dev/service-range-ipv6';
 /** Annotation of a service: jobs behind it that may have no tasks, `web,web-next`. Who connects wakes them. Kept by a controller. */
 export const wakesAnnotation = 'gantry.dev/wakes';
 
+/** Those that it names, as `namespace/name`. */
+export function wokenJobs({ namespace, annotations }: ObjectMeta): string[] {
+  const jobs = annotations?.[wakesAnnotation];
+  return jobs ? jobs.split(',').map((job) => `${namespace}/${job}`) : [];
+}
+
 const endpointsManagerLabel = 'endpoints.kubernetes.io/managed-by';
 /** On Endpoints that nobody has written. */
 export const computedLabels = { [endpointsManagerLabel]: 'endpoint-controller' };

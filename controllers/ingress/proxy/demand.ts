@@ -3,7 +3,7 @@
  * service, so no agent sees these requests (nodeagent/network/demand.ts): what HAProxy counts is told instead.
  */
 import { Job, type Service } from '../../../api/kinds/resources.ts';
-import { wakesAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { wokenJobs } from '../../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -41,8 +41,8 @@ export class Demand {
   /** The name of a backend begins with those of its service. */
   #jobsOf(backend: string): string[] {
     const [namespace, name] = backend.split(':');
-    const jobs = this.#options.service(`${namespace}/${name}`)?.metadata.annotations?.[wakesAnnotation];
-    return jobs ? jobs.split(',').map((job) => `${namespace}/${job}`) : [];
+    const service = this.#options.service(`${namespace}/${name}`);
+    return service ? wokenJobs(service.metadata) : [];
   }
 
   /** Of a job that is gone nothing is to be said. */

@@ -1,6 +1,6 @@
 /** What whole machines cost at least that together have room for so much: a small integer program. */
 import { type Constraint, solve } from 'yalps';
-import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineKind } from '../../scaling/machine-cover.ts';
 
 /** Branches of one search. Among many machines it takes more, and there parts of one make no difference. */
@@ -42,8 +42,7 @@ export class CheapestRoom {
       return status === 'optimal' ? result : kinds.reduce((sum, { cost, atMost }) => sum + cost * atMost, 0);
     }
     const room: ResourceAmounts = {};
-    for (const [kind, count] of whole.variables)
-      for (let one = 0; one < Math.round(count); one++) addAmounts(room, kinds[kind]!.room);
+    for (const [kind, count] of whole.variables) addAmounts(room, kinds[kind]!.room, Math.round(count));
     if (this.#answers.push({ needed, room, cost: whole.result }) > answersKept) this.#answers.shift();
     return whole.result;
   }
@@ -61,10 +60,6 @@ export class CheapestRoom {
 
 function commonDivisor(one: number, other: number): number {
   return other === 0 ? one : commonDivisor(other, one % other);
-}
-
-function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
-  return Object.entries(amounts).every(([resource, amount]) => amount <= (most[resource] ?? 0));
 }
 
 /** A variable for each kind, by its number: how many of it. */

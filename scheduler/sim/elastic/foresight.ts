@@ -4,7 +4,7 @@
  * nothing, and machines were there when a task comes and gone when it ends.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
-import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { MachineKind } from '../../scaling/machine-cover.ts';
 import type { SimTask } from '../trace.ts';
@@ -26,8 +26,8 @@ export function leastMachineSeconds(
   const changes = trace.flatMap(({ task, arrival, duration = Number.POSITIVE_INFINITY }) => {
     const requests = taskRequests(task.spec);
     return [
-      { at: arrival, requests, sign: 1 as const },
-      { at: arrival + duration, requests, sign: -1 as const },
+      { at: arrival, requests, sign: 1 },
+      { at: arrival + duration, requests, sign: -1 },
     ];
   });
   changes.sort((left, right) => left.at - right.at);
@@ -57,7 +57,7 @@ class RunningCosts {
     this.#room = new CheapestRoom(kinds);
   }
 
-  change({ pods: _pods, ...requests }: ResourceAmounts, sign: 1 | -1): void {
+  change({ pods: _pods, ...requests }: ResourceAmounts, sign: number): void {
     addAmounts(this.#used, requests, sign);
     const single = Math.min(
       ...this.#kinds.filter(({ room }) => fits(requests, room)).map(({ cost }) => cost),
@@ -74,6 +74,6 @@ class RunningCosts {
   }
 }
 
-export function fits(requests: ResourceAmounts, room: ResourceAmounts): boolean {
-  return Object.entries(requests).every(([name, amount]) => name === 'pods' || amount <= (room[name] ?? 0));
+export function fits({ pods: _pods, ...requests }: ResourceAmounts, room: ResourceAmounts): boolean {
+  return isWithin(requests, room);
 }

@@ -6,7 +6,7 @@
  * work that has to stay where it is.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
-import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { SimTask } from '../trace.ts';
 import type { SimPool } from './elastic-simulation.ts';
@@ -47,7 +47,7 @@ export function knownEndsMachineSeconds(
   for (const { task, arrival, duration = forEver } of longestFirst(trace)) {
     retire(arrival);
     const run = { endsAt: arrival + duration, requests: { ...taskRequests(task.spec), pods: 1 } };
-    if (!fits(run.requests, room)) continue;
+    if (!isWithin(run.requests, room)) continue;
     for (const machine of machines) endRuns(machine, arrival);
     const machine = bestFor(run, arrival, machines) ?? {
       since: arrival,
@@ -82,13 +82,9 @@ function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machi
   for (const machine of machines) {
     const longer = Math.max(0, endsAt - machine.until);
     const isFuller = best !== undefined && longer === least && freeCpu(machine) < freeCpu(best);
-    if ((longer < least || isFuller) && fits(requests, machine.free)) [best, least] = [machine, longer];
+    if ((longer < least || isFuller) && isWithin(requests, machine.free)) [best, least] = [machine, longer];
   }
   return best;
 }
 
 const freeCpu = ({ free }: Machine): number => free['cpu'] ?? 0;
-
-function fits(requests: ResourceAmounts, room: ResourceAmounts): boolean {
-  return Object.entries(requests).every(([name, amount]) => amount <= (room[name] ?? 0));
-}

@@ -31,7 +31,9 @@ beforeEach(async () => {
     told.push(path.split('/').at(-2) ?? '');
     return client.raw(path, options);
   };
-  const sleepy = { metadata: { annotations: { 'gantry.dev/wakes': 'mill' } } } as unknown as Service;
+  const sleepy = {
+    metadata: { namespace: 'default', name: 'mill', annotations: { 'gantry.dev/wakes': 'mill' } },
+  } as unknown as Service;
   const service = (key: string) => (key === 'default/mill' ? sleepy : undefined);
   demand = new Demand({ client: { raw }, driver: proxy.driver, service });
 });
