@@ -9,11 +9,10 @@ import { parseManifests } from '../../cli/manifests/manifest.ts';
 import { globalFlags } from '../../cli/program.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 
-const designs = readdirSync(join(root, 'docs/design')).map((file) => `docs/design/${file}`);
-const guides = readdirSync(join(root, 'docs'))
+const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.md'))
   .map((file) => `docs/${file}`);
-const documents = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...guides, ...designs];
+const documents = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...pages];
 
 describe.each(documents)('%s', (document) => {
   const text = textOf(document);

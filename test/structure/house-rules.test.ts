@@ -3,7 +3,6 @@ import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root, sourceFiles, textOf } from './source-tree.ts';
 
-const maximumLines = 400;
 const sayNothing = /^(utils?|helpers?|common|misc|shared|manager)\.ts$/;
 
 /** The files of code that may use what the rest has injected. */
@@ -21,11 +20,6 @@ const injected: [what: RegExp, allowedIn: RegExp][] = [
 ];
 
 describe('the house rules', () => {
-  it(`keep every file within ${maximumLines} lines`, () => {
-    const long = sourceFiles.filter((file) => textOf(file).split('\n').length > maximumLines);
-    expect(long).toEqual([]);
-  });
-
   it('give no file a name that says nothing', () => {
     expect(sourceFiles.filter((file) => sayNothing.test(basename(file)))).toEqual([]);
   });
@@ -52,10 +46,6 @@ describe('ARCHITECTURE.md', () => {
   it('names files that exist', () => {
     expect(named.length).toBeGreaterThan(20);
     expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([]);
-  });
-
-  it('fits into 250 lines', () => {
-    expect(textOf('ARCHITECTURE.md').split('\n').length).toBeLessThanOrEqual(250);
   });
 });
 

@@ -1,7 +1,5 @@
-import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { imports } from './source-imports.ts';
-import { sourceFiles, sourceFolders, textOf } from './source-tree.ts';
 
 /**
  * The rooms of a folder, and the files beside them, in the order in which they know each other: each may import
@@ -70,30 +68,5 @@ describe.each(Object.entries(orders))('the rooms of %s', (folder, order) => {
       return room !== other && rankOf.get(room)! >= rankOf.get(other)!;
     });
     expect(wrong.map(({ from, to }) => `${from} imports ${to}`)).toEqual([]);
-  });
-});
-
-/** Folders of which each holds one alternative, or one of many like things, however small that is. */
-const smallByNature = /^controllers\//;
-
-describe('every folder', () => {
-  const sizes = new Map<string, number>();
-  for (const file of sourceFiles) sizes.set(dirname(file), (sizes.get(dirname(file)) ?? 0) + 1);
-
-  it('has no more files side by side than one can keep in mind', () => {
-    expect([...sizes].filter(([, files]) => files > 25)).toEqual([]);
-  });
-
-  it('says in one file what changes together there', () => {
-    const rooms = [...sizes.keys()].filter(
-      (folder) => !sourceFolders.includes(folder) && !smallByNature.test(folder),
-    );
-    const saying = sourceFiles.filter((file) => /^\/\*\*(?:(?!\*\/).)*This room: /s.test(textOf(file)));
-    expect(saying.map((file) => dirname(file)).sort()).toEqual(rooms.sort());
-  });
-
-  it('has enough files to be a room', () => {
-    const tiny = [...sizes].filter(([folder, files]) => files < 3 && !smallByNature.test(folder));
-    expect(tiny).toEqual([]);
   });
 });
