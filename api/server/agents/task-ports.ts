@@ -7,6 +7,7 @@ import type { Service } from '../../kinds/services/service.ts';
 import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
+import { pathSegmentError } from '../../meta/names.ts';
 import type { Random } from '../../meta/random.ts';
 import { streamProtocols } from '../../meta/streams/stream-channels.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
@@ -26,30 +27,50 @@ export interface TaskPort {
   port: number;
 }
 
+/** One of an agent's routes for a task, or for one of its containers. */
+export interface TaskRoute {
+  route: 'logs' | 'exec' | 'attach' | 'portforward' | 'messages';
+  container?: string;
+}
+
 /**
- * The address of the task on its node's agent. It comes from the Node's status, which only that node's
- * agent can write. `what`, for people: what a task without a node does not have.
+ * `https://AGENT/ROUTE/NAMESPACE/NAME[/CONTAINER]?uid=UID`. The API server calls agents with its own certificate, so no
+ * segment may lead to another path. Throws ApiError BadRequest for one that could.
  */
-export function agentUrl(
-  { cache }: Pick<Reach, 'cache'>,
-  { metadata, spec: { nodeName } }: Task,
-  { path, what }: { path: string; what: string },
-): URL {
-  if (nodeName === undefined)
-    throw new ApiError(
-      'BadRequest',
-      `task ${JSON.stringify(metadata.name)} is not bound to a node yet: it has no ${what}`,
-    );
-  const node = cache.kind(names.Node).get(nodeName);
-  if (!node) throw notFound(names.Node, nodeName);
-  const url = new URL(`${agentAddress(node.parse() as unknown as Node)}${path}`);
-  url.searchParams.set('uid', metadata.uid ?? '');
+export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: TaskRoute): URL {
+  const { namespace = '', name = '', uid = '' } = metadata;
+  const segments = [route, namespace, name, ...(container === undefined ? [] : [container])];
+  for (const segment of segments) {
+    const problem = pathSegmentError(segment);
+    if (problem) throw new ApiError('BadRequest', `invalid name ${JSON.stringify(segment)}: ${problem}`);
+  }
+  const url = new URL(`${agentAddress(node)}/${segments.map(encodeURIComponent).join('/')}`);
+  url.searchParams.set('uid', uid);
   return url;
 }
 
+/**
+ * The task's URL on the agent of its own node. The address comes from the Node's status, which only that agent can
+ * write. `what` completes the error for a task without a node: "it has no logs".
+ */
+export function agentUrl(
+  { cache }: Pick<Reach, 'cache'>,
+  task: Task,
+  { what, ...route }: TaskRoute & { what: string },
+): URL {
+  const { nodeName } = task.spec;
+  if (nodeName === undefined)
+    throw new ApiError(
+      'BadRequest',
+      `task ${JSON.stringify(task.metadata.name)} is not bound to a node yet: it has no ${what}`,
+    );
+  const node = cache.kind(names.Node).get(nodeName);
+  if (!node) throw notFound(names.Node, nodeName);
+  return taskUrlOn(node.parse() as unknown as Node, task, route);
+}
+
 export function portUrl(reach: Pick<Reach, 'cache'>, { task, port }: TaskPort): URL {
-  const { namespace = '', name } = task.metadata;
-  const url = agentUrl(reach, task, { path: `/portforward/${namespace}/${name}`, what: 'ports' });
+  const url = agentUrl(reach, task, { route: 'portforward', what: 'ports' });
   url.searchParams.set('ports', String(port));
   return url;
 }

@@ -4,11 +4,11 @@ import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
+import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
 import { flagOf } from '../../meta/query-values.ts';
-import { agentAddress } from '../agents/agent-address.ts';
-import { agentClient, agentUrl } from '../agents/task-ports.ts';
+import { agentClient, agentUrl, type TaskRoute, taskUrlOn } from '../agents/task-ports.ts';
 import type { Call } from '../call.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -39,13 +39,26 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
  * containers.
  */
 function goneTask({ backend, query, path, served }: Call): Task | undefined {
-  const [uid, nodeName, container] = ['uid', 'node', 'container'].map((name) => query.get(name) || undefined);
+  const uid = validParameter(query, 'uid', dnsLabelError);
+  const nodeName = validParameter(query, 'node', dnsSubdomainError);
   if (uid === undefined || nodeName === undefined) return undefined;
   const { namespace = '', name = '' } = path;
   const present = backend.cache.kind(served.kind).get(`${namespace}/${name}`);
   if (present?.parse().metadata.uid === uid) return undefined;
-  const containers = [{ name: container ?? 'main' }];
+  const containers = [{ name: validParameter(query, 'container', dnsLabelError) ?? 'main' }];
   return { metadata: { namespace, name, uid }, spec: { nodeName, containers } } as unknown as Task;
+}
+
+/** Undefined when the parameter is absent or empty. Throws ApiError BadRequest. */
+function validParameter(
+  query: URLSearchParams,
+  name: string,
+  problemOf: (value: string) => string | undefined,
+): string | undefined {
+  const value = query.get(name) || undefined;
+  const problem = value && problemOf(value);
+  if (problem) throw new ApiError('BadRequest', `invalid ${name} ${JSON.stringify(value)}: ${problem}`);
+  return value;
 }
 
 /** For a task that is known already. */
@@ -61,8 +74,7 @@ export async function logOf(call: Call, task: Task): Promise<ApiResponse> {
 
 async function ownLog(call: Call, task: Task): Promise<AsyncIterable<Buffer>> {
   const { backend, request } = call;
-  const path = logPath(call, task);
-  const url = agentUrl(backend, task, { path, what: 'logs' });
+  const url = agentUrl(backend, task, { ...logRoute(call, task), what: 'logs' });
   return agentClient(backend).stream(withQuery(call, url), request.signal);
 }
 
@@ -74,8 +86,7 @@ async function copiedLog(call: Call, task: Task): Promise<AsyncIterable<Buffer> 
   const { backend, request, query } = call;
   if (flagOf(query, 'follow') || !backend.nodeClient || !task.metadata.uid) return undefined;
   for (const node of someReadyNodes(backend.cache)) {
-    const url = new URL(`${agentAddress(node)}${logPath(call, task)}`);
-    url.searchParams.set('uid', task.metadata.uid);
+    const url = taskUrlOn(node, task, logRoute(call, task));
     url.searchParams.set('copied', 'true');
     const copy = await backend.nodeClient.stream(withQuery(call, url), request.signal).catch(() => undefined);
     if (copy) return copy;
@@ -94,9 +105,8 @@ function someReadyNodes(cache: WatchCache): Node[] {
   return found;
 }
 
-function logPath({ query }: Call, task: Task): string {
-  const { namespace = '', name } = task.metadata;
-  return `/logs/${namespace}/${name}/${containerOf(task, query.get('container'))}`;
+function logRoute({ query }: Call, task: Task): TaskRoute {
+  return { route: 'logs', container: containerOf(task, query.get('container')) };
 }
 
 function withQuery({ query }: Call, url: URL): URL {

@@ -59,8 +59,7 @@ export async function sendMessage(call: Call): Promise<ApiResponse> {
 }
 
 function messagesUrl({ backend }: Call, task: Task): URL {
-  const { namespace = '', name } = task.metadata;
-  return agentUrl(backend, task, { path: `/messages/${namespace}/${name}`, what: 'executor' });
+  return agentUrl(backend, task, { route: 'messages', what: 'executor' });
 }
 
 export async function taskPortForward(call: Call): Promise<ApiResponse> {
@@ -123,12 +122,10 @@ function joined(headers: ApiResponse['headers'], stream: AgentSide): ApiResponse
 function containerUrl(
   call: Call,
   task: Task,
-  { route, query }: { route: string; query: URLSearchParams },
+  { route, query }: { route: 'exec' | 'attach'; query: URLSearchParams },
 ): URL {
-  const { namespace = '', name } = task.metadata;
   const container = containerOf(task, call.query.get('container'));
-  const path = `/${route}/${namespace}/${name}/${container}`;
-  const url = agentUrl(call.backend, task, { path, what: 'containers' });
+  const url = agentUrl(call.backend, task, { route, container, what: 'containers' });
   for (const [key, value] of query) url.searchParams.append(key, value);
   return url;
 }

@@ -240,6 +240,33 @@ describe('a log', () => {
     expect((await call(`${tasks}/${path}`, { identity: admin })).status).toBe(code);
   });
 
+  it.each([
+    ['container', 'uid=x&node=n1&container=../../../stats/summary'],
+    ['container', 'uid=x&node=n1&container=../../team-b/web-0-0/main'],
+    ['container', 'uid=x&node=n1&container=../../../images/archive%3Freference=busybox'],
+    ['container', 'uid=x&node=n1&container=%252e%252e'],
+    ['container', 'uid=x&node=n1&container=..'],
+    ['container', 'uid=x&node=n1&container=main%23'],
+    ['container', 'uid=x&node=n1&container=..%5C..%5Cstats'],
+    ['uid', 'uid=../other&node=n1'],
+    ['node', 'uid=x&node=n1/../n2'],
+  ])(
+    'of a deleted task is refused for an invalid %s, before any agent is called: %s',
+    async (name, query) => {
+      const received: unknown[] = [];
+      respond = ({ url }, response) => {
+        received.push(url);
+        response.end();
+      };
+      for (const collection of [tasks, '/api/v1/namespaces/default/pods']) {
+        const { status, text } = await call(`${collection}/gone/log?${query}`, { identity: admin });
+        expect(status).toBe(400);
+        expect(JSON.parse(text).message).toContain(`invalid ${name} `);
+      }
+      expect(received).toEqual([]);
+    },
+  );
+
   it('is read from its copies when its node has let go of it', async () => {
     await server.mergePatch('/api/v1/nodes/n1/status', {
       status: { conditions: [{ type: 'Ready', status: 'True' }] },
