@@ -33,7 +33,10 @@ export async function boundLog(file: string, maxBytes: number): Promise<void> {
     () => 0,
   );
   if (size <= maxBytes) return;
-  await copyFile(file, `${file}.1`);
+  await copyFile(file, `${file}.1`).catch((error: NodeJS.ErrnoException) => {
+    // On a full disk, the space is worth more than the old lines.
+    if (error.code !== 'ENOSPC') throw error;
+  });
   // Writers append: they go on at the new end.
   await truncate(file);
 }

@@ -1,8 +1,8 @@
 /** Process entry of the supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reads cluster.json anew. */
 import { fileURLToPath } from 'node:url';
-import pino from 'pino';
 import { systemClock } from '../api/meta/clock.ts';
 import { Loop } from '../api/meta/loop.ts';
+import { processLogger } from '../api/meta/process-logger.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { KeptPorts, machinePorts } from './machine/kept-ports.ts';
 import { identify } from './machine/process-identity.ts';
@@ -13,7 +13,7 @@ import { Supervisor } from './supervisor.ts';
 const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
 const installation = { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) };
-const logger = pino({ name: 'supervisor' });
+const logger = processLogger('supervisor');
 const self = identify(process.pid);
 if (!self) throw new Error('this process cannot be identified');
 

@@ -40,6 +40,8 @@ export interface RunningPart extends ProcessIdentity {
   restarts: number;
   /** Digest of the Part it was started as. */
   startedAs: string;
+  /** Wall-clock time of its start. Supervisors of earlier versions do not record it. */
+  startedAtMs?: number;
 }
 
 const checkEveryMs = 500;
@@ -75,6 +77,8 @@ export class Supervisor {
   readonly #states = new Map<string, PartState>();
   /** No longer wanted, and not yet ended. */
   #dropped: RunningPart[] = [];
+  /** parts.json is out of date, and stays so while the disk is full. */
+  #isUnsaved = false;
   readonly #loop: Loop;
   readonly #logs: Loop;
 
@@ -168,7 +172,8 @@ export class Supervisor {
       if (state.retryAtMs <= nowMs) changed = this.#launch(state, nowMs) || changed;
       else nextMs = Math.min(nextMs, state.retryAtMs - nowMs);
     }
-    if (changed) await this.#save();
+    if (changed) this.#isUnsaved = true;
+    if (this.#isUnsaved) await this.#save();
     return nextMs;
   }
 
@@ -199,6 +204,7 @@ export class Supervisor {
   #launch(state: PartState, nowMs: number): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');
+    const startedAtMs = this.#clock.now();
     try {
       const child = spawn(part.command, part.args, {
         detached: true,
@@ -218,7 +224,7 @@ export class Supervisor {
         state.retryAtMs = nowMs + backoffMs(restartBackoff, state.failures);
         return false;
       }
-      state.running = { ...identity, restarts: state.restarts, startedAs: digestOf(part) };
+      state.running = { ...identity, restarts: state.restarts, startedAs: digestOf(part), startedAtMs };
       this.#logger.info({ part: part.name, pid: identity.pid }, 'part started');
       return true;
     } finally {
@@ -230,6 +236,7 @@ export class Supervisor {
     const parts: Record<string, RunningPart> = {};
     for (const [name, { running }] of this.#states) if (running) parts[name] = running;
     await writeJson(this.#home.partsFile, { supervisor: this.#self, parts } satisfies PartsRecord);
+    this.#isUnsaved = false;
   }
 }
 

@@ -2,11 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { Command } from 'commander';
-import { pino } from 'pino';
 import { durationError, durationMs } from '../api/kinds/human-duration.ts';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { addressRanges } from '../api/meta/address-guard.ts';
 import { ApiError } from '../api/meta/api-error.ts';
+import { processLogger } from '../api/meta/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
@@ -113,7 +113,7 @@ async function main(): Promise<void> {
   const clusterRanges = readClusterRanges(flags);
   const alarms = flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {};
   const loadBalancerPool = poolOfFlag(flags.loadBalancerAddresses);
-  const logger = pino({ name: component });
+  const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
   const client = connect(config);
   const shared = new SharedInformers({ client, logger });

@@ -3,10 +3,10 @@
  * that the machine shuts down: then tasks are stopped in order first.
  */
 import { fileURLToPath } from 'node:url';
-import { pino } from 'pino';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
 import { systemClock } from '../api/meta/clock.ts';
+import { processLogger } from '../api/meta/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
@@ -56,7 +56,7 @@ const programs = { node: process.execPath, directory: fileURLToPath(new URL('..'
 async function main(): Promise<void> {
   const flags = processFlags();
   const { name: node, address, port, leaseDurationSeconds } = flags;
-  const logger = pino({ name: 'gantry-node' });
+  const logger = processLogger('gantry-node');
   const config = await loadConfigFile(flags.kubeconfig);
   refuseOthersCertificate(config, node);
   const serving = await ServingCertificate.open(flags.pkiDirectory);

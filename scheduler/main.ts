@@ -7,8 +7,9 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { Command, Option } from 'commander';
-import { type Logger, pino } from 'pino';
+import type { Logger } from 'pino';
 import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
+import { processLogger } from '../api/meta/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
@@ -46,7 +47,7 @@ const flags = new Command(component)
 
 async function main(): Promise<void> {
   const { name, identity = `${hostname()}_${randomUUID()}`, metricsAddress } = flags;
-  const logger = pino({ name: component });
+  const logger = processLogger(component);
   const client = connect(await loadConfigFile(flags.kubeconfig));
   const { settings, ...chosen } = await chooseProfile(flags);
   const recording = flags.record === undefined ? undefined : await openRecording(flags.record, logger);

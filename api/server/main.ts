@@ -3,12 +3,12 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { pino } from 'pino';
 import { builtinKinds } from '../kinds/registry.ts';
 import { followFiles } from '../meta/certificates/certificate.ts';
 import { systemClock } from '../meta/clock.ts';
 import { familyOf, parseRanges, rangeFamily } from '../meta/ip-address.ts';
 import type { Loop } from '../meta/loop.ts';
+import { processLogger } from '../meta/process-logger.ts';
 import { openStore } from '../store/open-store.ts';
 import { type AuditLog, fileAuditLog } from './access/audit.ts';
 import { createAuthenticator, loadTokenTable } from './access/authenticate.ts';
@@ -102,7 +102,7 @@ const flags = new Command('gantry-apiserver')
   .parse()
   .opts<Flags>();
 
-const logger = pino({ name: 'apiserver' });
+const logger = processLogger('apiserver');
 
 async function main(): Promise<void> {
   refuseForeignAddress(flags);

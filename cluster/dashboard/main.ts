@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { pino } from 'pino';
 import { systemClock } from '../../api/meta/clock.ts';
+import { processLogger } from '../../api/meta/process-logger.ts';
 import { serveBesideApiServer } from './beside-api-server.ts';
 
 const { server, caFile, socket } = new Command('gantry-dashboard')
@@ -14,7 +14,7 @@ const { server, caFile, socket } = new Command('gantry-dashboard')
   .parse()
   .opts<Record<'server' | 'caFile' | 'socket', string>>();
 
-const logger = pino({ name: 'dashboard' });
+const logger = processLogger('dashboard');
 const stop = new AbortController();
 // Each request under way listens to it.
 setMaxListeners(0, stop.signal);

@@ -1,9 +1,11 @@
 /** A machine's processes for as long as a command runs: where there is no systemd, or in somebody's terminal. */
+
 import { once } from 'node:events';
+import { openSync } from 'node:fs';
 import { join } from 'node:path';
-import { pino } from 'pino';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../api/meta/clock.ts';
+import { processLogger } from '../../api/meta/process-logger.ts';
 import { isAlive } from '../machine/process-identity.ts';
 import type { Installation } from '../parts.ts';
 import { readParts } from '../supervisor.ts';
@@ -35,12 +37,12 @@ export async function inForeground(
         'Conflict',
         `the processes of this machine run already, watched by process ${supervisor.pid}: end that first, or leave out --foreground`,
       );
-    const logFile = pino.destination({ dest: join(home.logs, 'supervisor.log'), sync: true });
+    const logFile = openSync(join(home.logs, 'supervisor.log'), 'a');
     machine = superviseMachine(home, {
       ...setting,
       inForeground: true,
       hasLogs: true,
-      logger: pino({ name: 'supervisor' }, logFile),
+      logger: processLogger('supervisor', logFile),
     });
     process.on('SIGHUP', () => void machine?.reload());
     await machine.start();

@@ -4,15 +4,15 @@
  */
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import pino from 'pino';
 import { systemClock } from '../../api/meta/clock.ts';
+import { processLogger } from '../../api/meta/process-logger.ts';
 import { machineHome, usualDirectories } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
 
 const { config, data, run } = usualDirectories;
 const [configDirectory = config, dataDirectory = data, runDirectory = run] = process.argv.slice(2);
 const home = machineHome({ config: configDirectory, data: dataDirectory, run: runDirectory });
-const logger = pino({ name: 'supervisor' });
+const logger = processLogger('supervisor');
 
 /** systemd says which file is its journal; the variable alone may come from a login session. */
 function writesToJournal(): boolean {

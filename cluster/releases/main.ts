@@ -1,11 +1,12 @@
 /** Process entry: `main.js <config> <data> <run> <release>` moves this machine to a build, and writes down how that went. */
-import pino from 'pino';
+
 import { systemClock } from '../../api/meta/clock.ts';
+import { processLogger } from '../../api/meta/process-logger.ts';
 import { machineHome } from '../machines/machine-home.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
 
 const [config = '', data = '', run = '', release = ''] = process.argv.slice(2);
-const logger = pino({ name: 'upgrade' });
+const logger = processLogger('upgrade');
 const outcome = await upgradeMachine({
   home: machineHome({ config, data, run }),
   release,

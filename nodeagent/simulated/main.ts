@@ -1,6 +1,6 @@
 /** The process behind simulated nodes. */
 import { Command } from 'commander';
-import { pino } from 'pino';
+import { processLogger } from '../../api/meta/process-logger.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { runProcess, terminated } from '../../client/process-life.ts';
@@ -17,7 +17,7 @@ const flags = new Command(component)
   .opts<{ kubeconfig: string }>();
 
 async function main(): Promise<void> {
-  const logger = pino({ name: component });
+  const logger = processLogger(component);
   const client = connect(await loadConfigFile(flags.kubeconfig));
   const abort = new AbortController();
   const work = new ControllerRuntime({ client, component, logger })
