@@ -10,7 +10,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import type { ClusterHome, ClusterRecord } from '../cluster-home.ts';
 import { clusterCgroup } from '../parts.ts';
-import { linkPath, namespacePath } from './network.ts';
+import { hasLink, namespacePath } from './network.ts';
 
 /** Throws Conflict when the plan would take something that is there already and was not taken by this cluster. */
 export async function refuseTakenNames(
@@ -20,6 +20,9 @@ export async function refuseTakenNames(
 ): Promise<void> {
   const own = new Set(known ? await pathsOf(home, known) : []);
   const taken = (await pathsOf(home, planned)).filter((path) => !own.has(path) && existsSync(path));
+  const device = planned.bridge?.device;
+  if (device !== undefined && device !== known?.bridge?.device && hasLink(device))
+    taken.push(`the network interface ${device}`);
   if (taken.length === 0) return;
   throw new ApiError(
     'Conflict',
@@ -28,13 +31,12 @@ export async function refuseTakenNames(
   );
 }
 
-async function pathsOf(home: ClusterHome, { bridge, nodes }: ClusterRecord): Promise<string[]> {
+async function pathsOf(home: ClusterHome, { nodes }: ClusterRecord): Promise<string[]> {
   const cgroups = await detectCgroups();
   const namespaces = nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []);
   return [
     home.runDirectory,
     ...(cgroups ? [cgroups.directory(clusterCgroup(home))] : []),
-    ...(bridge ? [linkPath(bridge.device)] : []),
     ...namespaces.map(namespacePath),
   ];
 }

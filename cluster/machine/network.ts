@@ -83,7 +83,7 @@ export function balancerAddresses({ subnet, prefix }: Pick<Bridge, 'subnet' | 'p
 
 export async function ensureBridge(bridge: Bridge): Promise<void> {
   const { device, address } = bridge;
-  if (existsSync(linkPath(device))) return;
+  if (hasLink(device)) return;
   const second = ipv6AddressOf(bridge, 1);
   await ipBatch(
     [],
@@ -95,8 +95,10 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
   );
 }
 
-export function linkPath(device: string): string {
-  return `/sys/class/net/${device}`;
+/** Not from /sys/class/net: that shows the network namespace of whoever mounted it, which differs under `nsenter --net`. */
+export function hasLink(device: string): boolean {
+  const lines = readFileSync('/proc/self/net/dev', 'utf8').split('\n');
+  return lines.some((line) => line.trimStart().startsWith(`${device}:`));
 }
 
 export function namespacePath(namespace: string): string {
@@ -143,12 +145,12 @@ function peerOf(namespace: string): string {
  */
 export async function removeNamespace(namespace: string): Promise<void> {
   const peer = peerOf(namespace);
-  if (existsSync(linkPath(peer))) await ip('link', 'delete', peer);
+  if (hasLink(peer)) await ip('link', 'delete', peer);
   if (existsSync(namespacePath(namespace))) await ip('netns', 'delete', namespace);
 }
 
 export async function removeBridge({ device }: Bridge): Promise<void> {
-  if (existsSync(linkPath(device))) await ip('link', 'delete', device);
+  if (hasLink(device)) await ip('link', 'delete', device);
 }
 
 async function ip(...args: string[]): Promise<{ stdout: string }> {
