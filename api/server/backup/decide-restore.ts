@@ -9,11 +9,13 @@
  * Invariants: nothing that holds data is removed; no task is forgotten while it runs, it is ended; decided again over what
  * was written, there is nothing left to do.
  */
+
 import { names } from '../../kinds/names.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isClaimKey, kindId } from '../objects/keys.ts';
 import { encodeObject, sameJson } from '../objects/object-bytes.ts';
+import { isMachineRecord } from './machine-records.ts';
 import { type Entry, type Item, makerOf, type RegistryState } from './registry-state.ts';
 
 export type Effect = 'put back' | 'change' | 'remove' | 'end';
@@ -41,7 +43,8 @@ const found = new Set([nodes, claims, kindId(names.PersistentVolume), kindId(nam
 
 export function decideRestore(saved: RegistryState, now: RegistryState, end: EndObject): Step[] {
   const isSame = now.cluster !== undefined && now.cluster === saved.cluster;
-  return isSame ? new Return(saved, now, end).steps() : replacement(saved, now, end);
+  const steps = isSame ? new Return(saved, now, end).steps() : replacement(saved, now, end);
+  return steps.filter(({ key }) => !isMachineRecord(key, now.objects.has(key)));
 }
 
 /** Of the same cluster. */

@@ -253,3 +253,37 @@ it('is for administrators alone: a backup has all Secrets', async () => {
   expect((await server.get('/backup', { user })).status).toBe(403);
   expect((await server.post('/restore', Buffer.alloc(0), { user })).status).toBe(403);
 });
+
+it.each([
+  ['the same cluster', false],
+  ['a new cluster', true],
+])('in %s, keeps what describes the present machines', async (_where, isNew) => {
+  const system = '/api/v1/namespaces/kube-system';
+  const records = [
+    [`${system}/configmaps`, 'gantry-store'],
+    [`${system}/configmaps`, 'extension-apiserver-authentication'],
+    [`${system}/configmaps`, 'removed-node-n1'],
+    ['/api/v1/namespaces/kube-public/configmaps', 'cluster-info'],
+  ] as const;
+  const old = await start();
+  for (const [path, name] of records) await old.post(path, settings(name, 'old'));
+  await old.post(`${system}/configmaps`, settings('removed-node-n2', 'old'));
+  await old.post(`${system}/secrets`, { metadata: { name: 'bootstrap-token-before' } });
+  const backup = await backupOf(old);
+  const server = isNew ? await start(8) : old;
+  for (const [path, name] of records) {
+    await server.delete(`${path}/${name}`);
+    await server.post(path, settings(name, 'new'));
+  }
+  await server.delete(`${system}/secrets/bootstrap-token-before`);
+  await server.post(`${system}/secrets`, { metadata: { name: 'bootstrap-token-after1' } });
+  await server.post(`${system}/configmaps`, settings('removed-node-n3', 'new'));
+
+  expect((await server.post('/restore', backup)).status).toBe(200);
+  for (const [path, name] of records)
+    expect((await server.get(`${path}/${name}`)).body.data, name).toEqual({ text: 'new' });
+  expect((await server.get(`${system}/secrets/bootstrap-token-before`)).status).toBe(404);
+  expect((await server.get(`${system}/secrets/bootstrap-token-after1`)).status).toBe(200);
+  for (const node of ['n2', 'n3'])
+    expect((await server.get(`${system}/configmaps/removed-node-${node}`)).status).toBe(200);
+});

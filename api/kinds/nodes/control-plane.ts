@@ -1,0 +1,46 @@
+/** The servers of a cluster: the ConfigMap that lists their etcd members, and the health report of the API server. */
+import { systemNamespace } from '../names.ts';
+
+/** A ConfigMap with the CA of etcd (`authority`), and the address of each server under `member.NAME`. */
+export const storeRecord = { namespace: systemNamespace, name: 'gantry-store' } as const;
+export const memberKeyPrefix = 'member.';
+
+export function serversInRecord(
+  data: Readonly<Record<string, string>> = {},
+): { name: string; address: string }[] {
+  return Object.entries(data)
+    .filter(([key]) => key.startsWith(memberKeyPrefix))
+    .map(([key, address]) => ({ name: key.slice(memberKeyPrefix.length), address }));
+}
+
+/** `GET` returns a ControlPlaneReport. `DELETE /control-plane/servers/NAME` removes a dead server's etcd member. */
+export const controlPlanePath = '/control-plane';
+export const serverPath = (name: string): string => `${controlPlanePath}/servers/${name}`;
+
+export interface ControlPlaneReport {
+  /** Empty, like `members`, if the store is not etcd. */
+  apiServers: ApiServerReport[];
+  members: MemberReport[];
+}
+
+export interface ApiServerReport {
+  /** Of its machine, if `gantry server` or `gantry join` set that up. */
+  name?: string;
+  address: string;
+  /** Absent if it is ready. */
+  problem?: string;
+}
+
+export interface MemberReport {
+  /** Empty if it has never started. */
+  name: string;
+  peerUrl: string;
+  isLearner: boolean;
+  isLeader: boolean;
+  sizeBytes?: number;
+  /** Absent if it responds and follows a leader. */
+  problem?: string;
+}
+
+export const recoverCommand = 'gantry server --recover-quorum';
+export const recoveryAdvice = `if a majority of the servers is lost for good, run '${recoverCommand}' on a surviving one`;
