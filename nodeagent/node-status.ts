@@ -36,6 +36,8 @@ export interface NodeIdentity {
   plainForAll?: boolean;
   /** Why this driver, for people. */
   driverReason: string;
+  /** When this agent process started. Its first status has a later heartbeat, which `gantry join` waits for. */
+  startedMs?: number;
 }
 
 export interface NodeState {
@@ -92,7 +94,7 @@ export function nodeStatus(
       ? { type: 'Ready', status: 'False', ...state.notReady }
       : { type: 'Ready', status: 'True', reason: 'AgentReady', message: 'the agent runs tasks' },
   ];
-  const lastHeartbeatTime = heartbeat(known, nowMs);
+  const lastHeartbeatTime = heartbeat(known, nowMs, identity.startedMs);
   return {
     ...roomOf(identity, known),
     ...reclaimableOf(state, known),
@@ -136,9 +138,12 @@ function reclaimableOf(
 /** The same for so long: that the node is heard its lease says, and each other time would be a write. */
 const heartbeatMs = 5 * 60_000;
 
-function heartbeat({ conditions }: NodeStatus, nowMs: number): string {
+function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};
-  return nowMs - Date.parse(lastHeartbeatTime) < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
+  const lastMs = Date.parse(lastHeartbeatTime);
+  // Timestamps have whole seconds.
+  const isOwn = lastMs + 1000 > Math.min(startedMs, nowMs);
+  return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }
 
 /** A merge patch with the parts of the status that the server does not know yet; undefined when there are none. */

@@ -42,8 +42,8 @@ export class Registration {
   #isDeleted = false;
 
   constructor(options: RegistrationOptions) {
-    this.#options = options;
     this.#clock = options.clock ?? systemClock;
+    this.#options = { ...options, identity: { ...options.identity, startedMs: this.#clock.now() } };
     const { client, identity, logger } = options;
     this.#node = new Informer({
       client,

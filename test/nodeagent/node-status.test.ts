@@ -25,6 +25,14 @@ const node = (changes: object = {}): Node =>
   ({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, spec: {}, status: {}, ...changes }) as Node;
 
 describe('the Node an agent reports', () => {
+  it('has a new heartbeat after a restart of the agent, once', () => {
+    const before = nodeStatus(identity, state, {}, 0);
+    const restarted = { ...identity, startedMs: 60_400 };
+    const first = nodeStatus(restarted, state, before, 60_700);
+    expect(first.conditions?.at(-1)).toMatchObject({ lastHeartbeatTime: '1970-01-01T00:01:00Z' });
+    expect(changedStatus(first, nodeStatus(restarted, state, first, 70_000))).toBeUndefined();
+  });
+
   it('is Ready, with its address, port, resources and images', () => {
     const status = nodeStatus(identity, state, {}, 0);
     expect(status).toMatchObject({
