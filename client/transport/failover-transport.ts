@@ -5,6 +5,7 @@
  * Invariant: a write goes to another server only if the first surely did not get it, or if doing it twice does no harm.
  */
 
+import { Readable } from 'node:stream';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
@@ -39,8 +40,10 @@ export class FailoverTransport implements Transport {
     return this.#anywhere(
       request,
       (link, sent) => link.stream(sent),
-      async ({ chunks }) => {
-        for await (const _chunk of chunks);
+      async (answer) => {
+        const chunks: Buffer[] = [];
+        for await (const chunk of answer.chunks) chunks.push(chunk);
+        return { ...answer, chunks: Readable.from(chunks) };
       },
     );
   }
@@ -52,11 +55,13 @@ export class FailoverTransport implements Transport {
   async #anywhere<A extends TransportHead>(
     request: TransportRequest,
     send: (link: ServerLink, request: TransportRequest) => Promise<A>,
-    discard?: (answer: A) => Promise<void>,
+    buffered: (answer: A) => Promise<A> = async (answer) => answer,
   ): Promise<A> {
     const headers = { ...request.headers, [serversHeader]: this.#servers.text };
-    const mayRepeat = request.isRepeatable === true || request.method === 'GET' || request.method === 'HEAD';
+    const isRead = request.method === 'GET' || request.method === 'HEAD';
+    const mayRepeat = request.isRepeatable === true || isRead;
     const failures: ApiError[] = [];
+    let refusal: A | undefined;
     const servers = this.#servers.inOrder();
     for (const server of servers) {
       try {
@@ -67,7 +72,7 @@ export class FailoverTransport implements Transport {
           await this.#servers.learn(answer.headers[serversHeader]);
           return answer;
         }
-        await discard?.(answer);
+        refusal = await buffered(answer);
       } catch (error) {
         const isGone = hasReason(error, 'ServiceUnavailable') || error instanceof AnswerLost;
         if (isGone) this.#servers.leave(server);
@@ -75,6 +80,9 @@ export class FailoverTransport implements Transport {
         failures.push(error as ApiError);
       }
     }
+    // A server that says why it cannot serve is more informative than those that are down, unless a write may have reached one.
+    const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof AnswerLost);
+    if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);
   }
 

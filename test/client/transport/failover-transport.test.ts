@@ -173,3 +173,17 @@ test('a list of servers that is none is refused by its name', async () => {
   await writeFile(path, (await readFile(path, 'utf8')).replaceAll('https:', 'ftp:'));
   await expect(loadConfigFile(path)).rejects.toThrow('gantry.dev/servers must be a list of https URLs');
 });
+
+test('the error of a server without its store is reported when the others are down', async () => {
+  first.handler = (_request, response) => {
+    response.writeHead(503, { 'content-type': 'application/json' });
+    const status = { kind: 'Status', status: 'Failure', reason: 'ServiceUnavailable', code: 503 };
+    response.end(JSON.stringify({ ...status, message: 'etcd has no quorum' }));
+  };
+  await second.stop();
+  await expect(client.get(ConfigMap, map.metadata)).rejects.toThrow('etcd has no quorum');
+  const download = async (): Promise<void> => {
+    for await (const _chunk of client.stream('/backup'));
+  };
+  await expect(download()).rejects.toThrow('etcd has no quorum');
+});
