@@ -112,6 +112,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   scale?: ScaleSubresource<T>;
   /** Custom kinds: the version its objects are stored in; absent: `version`. */
   storageVersion?: string;
+  /** Custom kinds: the webhook that converts between versions; absent: versions differ in apiVersion alone. */
+  conversion?: ConversionWebhook;
   /**
    * Of a built-in kind that has versions as custom kinds have them, which differ in apiVersion alone: those beside
    * `version`, the newest first. No CustomResourceDefinition is needed for it.
@@ -130,4 +132,10 @@ export function anyKind<T extends KubeObject>(kind: KindDefinition<T>): AnyKind 
 
 export function defineKind<T extends KubeObject>(definition: KindDefinition<T>): KindDefinition<T> {
   return definition;
+}
+
+/** `spec.conversion.webhook` of a CustomResourceDefinition. */
+export interface ConversionWebhook {
+  clientConfig: object;
+  conversionReviewVersions: readonly string[];
 }

@@ -17,6 +17,7 @@ import type { ApiRequest, ApiResponse } from './http/request.ts';
 import type { ResourcePath } from './http/request-path.ts';
 import type { Metrics } from './metrics.ts';
 import type { KindTable, ServedKind } from './objects/kind-table.ts';
+import type { VersionConverter } from './objects/version-converter.ts';
 import type { SecretKeys } from './sealing/secret-keys.ts';
 import type { WriteStore } from './transactions/transaction-batcher.ts';
 import type { User } from './user.ts';
@@ -57,6 +58,7 @@ export interface Backend {
   grants: Grants;
   /** Calls servers that extend the API. */
   extensions: ExtensionClient;
+  converter: VersionConverter;
   /** How to reach node agents; absent where there are none (tests, a bare control plane). */
   nodeClient: NodeClient | undefined;
   /** What nodes and tasks use; absent like `nodeClient`. */

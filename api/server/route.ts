@@ -11,7 +11,6 @@ import { refuseDryRun } from './http/parameters.ts';
 import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { jsonBody } from './verbs/body.ts';
-import { inStoredVersion } from './verbs/converted.ts';
 import { orNamesake } from './verbs/namesake.ts';
 import { bindNamed, postPlan } from './verbs/plan.ts';
 import { verbFor } from './verbs/table.ts';
@@ -61,8 +60,7 @@ export function route(
   const handle = isBinding ? bindingVerb(call) : verbFor(call);
   if (handle === 'no such subresource') throw noSuchResource();
   if (handle === 'no such verb') throw methodNotAllowed(request.method);
-  return () =>
-    path.group === names.BatchJob.group ? orNamesake(call, handle) : inStoredVersion(call, handle);
+  return () => (path.group === names.BatchJob.group ? orNamesake(call, handle) : handle(call));
 }
 
 /** The older way to bind: the name of the Pod is in the body. */

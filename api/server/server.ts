@@ -24,6 +24,7 @@ import { ServiceAccountTokens, type TokenKeys, tokenAudience } from './access/se
 import { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import { NodeSummaries } from './agents/node-summary.ts';
+import { convertObjects } from './agents/object-conversion.ts';
 import { ApiServices } from './aggregation/api-services.ts';
 import type { Backend } from './call.ts';
 import { ApiDocuments } from './documents/api-documents.ts';
@@ -37,6 +38,7 @@ import { Journal } from './journal/journal.ts';
 import { MeasurementKeeper } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
 import { KindTable } from './objects/kind-table.ts';
+import { VersionConverter } from './objects/version-converter.ts';
 import type { KeyRing } from './sealing/key-ring.ts';
 import { SealedStore } from './sealing/sealed-store.ts';
 import { SecretKeys } from './sealing/secret-keys.ts';
@@ -213,6 +215,12 @@ function createBackend(options: ApiServerOptions): Backend {
   const allocations = new AllocationRecords(cache, new KeyedLock(clock));
   const expiry = new Expiry(store, clock);
   const kinds = new KindTable(options.kinds);
+  const extensions = new ExtensionClient({ cache, clock, random, nodeClient: options.nodeClient });
+  const converter = new VersionConverter({
+    kinds,
+    callWebhook: (objects, { apiVersion, ...call }) =>
+      convertObjects({ extensions, random, ...call }, objects, apiVersion),
+  });
   const quotaUsage = new QuotaUsage(cache, kinds);
   const writes = expiry.over(options.batchWrites ? batching(store, clock) : store);
   // Alone: it writes down the last of it while the server ends.
@@ -235,14 +243,15 @@ function createBackend(options: ApiServerOptions): Backend {
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
     objects: new ObjectStore({
-      ...{ store: writes, cache, allocations, expiry, journal },
+      ...{ store: writes, cache, converter, allocations, expiry, journal },
       lock: new KeyedLock(clock),
     }),
     kinds,
     quotaUsage,
     quotas: new QuotaGuard({ store: writes, cache, usage: quotaUsage, expiry, lock: new KeyedLock(clock) }),
     nodeClient: options.nodeClient,
-    extensions: new ExtensionClient({ cache, clock, random, nodeClient: options.nodeClient }),
+    extensions,
+    converter,
     serviceRanges: parseRanges(options.serviceCidr ?? defaultServiceCidr),
     summaries: options.nodeClient && new NodeSummaries({ client: options.nodeClient, clock, logger }),
   };

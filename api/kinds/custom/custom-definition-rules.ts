@@ -132,15 +132,32 @@ function versionsCauses({ spec: { versions } }: CustomResourceDefinition): Cause
   ];
 }
 
-function changeCauses({ spec, status }: CustomResourceDefinition, old: CustomResourceDefinition): Cause[] {
+function changeCauses(definition: CustomResourceDefinition, old: CustomResourceDefinition): Cause[] {
+  const { spec } = definition;
   const immutable = [
     ['spec.scope', spec.scope, old.spec.scope],
     ['spec.names.kind', spec.names.kind, old.spec.names.kind],
   ] as const;
-  const names = new Set(spec.versions.map(({ name }) => name));
   return [
     ...immutable.flatMap(([field, now, before]) => causeIf(field, now !== before && 'field is immutable')),
-    ...(status?.storedVersions ?? []).flatMap((name, index) =>
+    ...storedVersionsCauses(definition),
+  ];
+}
+
+/** `status.storedVersions` names the storage version, and only versions that the definition has. */
+export function storedVersionsCauses({ spec, status }: CustomResourceDefinition): Cause[] {
+  const stored = status?.storedVersions;
+  if (!stored) return [];
+  const names = new Set(spec.versions.map(({ name }) => name));
+  const storage = spec.versions.find((version) => version.storage)?.name;
+  return [
+    ...causeIf(
+      'status.storedVersions',
+      storage !== undefined &&
+        !stored.includes(storage) &&
+        `Invalid value: ${JSON.stringify(stored)}: must have the storage version ${storage}`,
+    ),
+    ...stored.flatMap((name, index) =>
       causeIf(
         `status.storedVersions[${index}]`,
         !names.has(name) && `Invalid value: ${JSON.stringify(name)}: must appear in spec.versions`,

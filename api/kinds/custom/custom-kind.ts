@@ -8,6 +8,7 @@ import {
   type AnyKind,
   ageColumn,
   type Column,
+  type ConversionWebhook,
   nameColumn,
   type ScaleSubresource,
   type Strategy,
@@ -42,6 +43,7 @@ function customKind(
 ): AnyKind {
   const names = namesOf(definition, version.name);
   const schema = version.schema.openAPIV3Schema;
+  const { conversion } = definition.spec;
   const { status, scale } = version.subresources ?? {};
   return {
     ...names,
@@ -54,6 +56,7 @@ function customKind(
     statusSubresource: status !== undefined,
     ...(scale ? { scale: scaleOf(scale) } : {}),
     storageVersion,
+    ...(conversion?.strategy === 'Webhook' ? { conversion: conversion.webhook as ConversionWebhook } : {}),
     strategy: strategyOf(definition, schema),
   };
 }

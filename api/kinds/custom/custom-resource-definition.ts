@@ -8,7 +8,7 @@
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { defineKind, nameColumn } from '../define-kind.ts';
 import { customResourceFinalizer, names } from '../names.ts';
-import { definitionCauses } from './custom-definition-rules.ts';
+import { definitionCauses, storedVersionsCauses } from './custom-definition-rules.ts';
 import { type CustomResourceDefinition, definitionShape } from './custom-definition-schema.ts';
 import type { CustomSchema } from './custom-schema.ts';
 
@@ -29,15 +29,26 @@ export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>
     },
   ],
   strategy: {
-    applyDefaults: ({ metadata, spec }) => {
+    applyDefaults: (definition, old) => {
+      const { metadata, spec } = definition;
       for (const { schema } of spec.versions) dropEmptyKeywords(schema.openAPIV3Schema);
       spec.names.singular ??= spec.names.kind.toLowerCase();
       spec.names.listKind ??= `${spec.names.kind}List`;
       keepFinalizer(metadata, customResourceFinalizer);
+      if (old) recordStorageVersion(definition);
     },
     validate: definitionCauses,
+    validateStatus: storedVersionsCauses,
   },
 });
+
+/** In the same write as the change, so that no object is stored in a version that `status.storedVersions` lacks. */
+function recordStorageVersion(definition: CustomResourceDefinition): void {
+  const { spec, status } = definition;
+  const storage = spec.versions.filter((version) => version.storage).map(({ name }) => name);
+  if (status?.storedVersions)
+    definition.status = { ...status, storedVersions: [...new Set([...status.storedVersions, ...storage])] };
+}
 
 /** Typed clients write null, '' and 0 for keywords that they do not use. */
 function dropEmptyKeywords(schema: CustomSchema): void {

@@ -28,6 +28,7 @@ import { componentNames } from '../user.ts';
 import { fillAccountSecret } from './account-secrets.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
+import { warnOfDataLoss } from './definition-changes.ts';
 import { admitGrants } from './escalation.ts';
 import { admitImages } from './image-names.ts';
 import { admitLimits } from './limit-ranges.ts';
@@ -59,6 +60,8 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitImages(call, object, old);
   }
   if (kindId(served.kind) === kindId(names.Namespace)) keepContent(call, object, old);
+  if (old && kindId(served.kind) === kindId(names.CustomResourceDefinition))
+    warnOfDataLoss(call, object, old);
   if (served.kind.group === names.Role.group) admitGrants(call, object, old);
   if (path.subresource === undefined || path.subresource === 'ephemeralcontainers')
     admitSecurity(call, object, old);

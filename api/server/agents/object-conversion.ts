@@ -1,31 +1,12 @@
 /** Objects of a custom kind from one version to another, by the webhook that its definition names. */
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
-import type { CustomResourceDefinition } from '../../kinds/custom/custom-definition-schema.ts';
-import type { AnyKind } from '../../kinds/define-kind.ts';
-import { names } from '../../kinds/names.ts';
+import type { ConversionWebhook } from '../../kinds/define-kind.ts';
 import { ApiError, messageOf } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Random } from '../../meta/random.ts';
-import { newUid, qualified } from '../objects/object-lifecycle.ts';
+import { newUid } from '../objects/object-lifecycle.ts';
 import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
-import type { WatchCache } from '../watch/watch-cache.ts';
 import type { ExtensionClient } from './extension-client.ts';
-
-export interface Conversion {
-  clientConfig: ClientConfig;
-  conversionReviewVersions: readonly string[];
-}
-
-/** Undefined for a kind whose versions differ in apiVersion alone. */
-export function conversionOf(cache: WatchCache, kind: AnyKind): Conversion | undefined {
-  if (kind.storageVersion === undefined || kind.earlierVersions) return undefined;
-  return cache.kind(names.CustomResourceDefinition).get(qualified(kind))?.fact(readConversion);
-}
-
-function readConversion(object: AnyObject): Conversion | undefined {
-  const { conversion } = (object as unknown as CustomResourceDefinition).spec;
-  return conversion?.strategy === 'Webhook' ? (conversion.webhook as Conversion) : undefined;
-}
 
 const patienceMs = 30_000;
 /** Of one review: what comes back must be small enough to be read. */
@@ -34,7 +15,7 @@ const maxBytes = 1024 * 1024;
 interface Converter {
   extensions: ExtensionClient;
   random: Random;
-  conversion: Conversion;
+  conversion: ConversionWebhook;
   signal: AbortSignal;
 }
 
@@ -72,7 +53,7 @@ async function convertSome(
   const fail = (why: string): ApiError =>
     new ApiError('InternalError', `conversion webhook for ${apiVersion}, Kind=${kind} ${why}`);
   const review = await extensions
-    .ask(clientConfig, { body, timeoutMs: patienceMs, signal })
+    .ask(clientConfig as ClientConfig, { body, timeoutMs: patienceMs, signal })
     .catch((error) => {
       throw fail(`failed: ${messageOf(error)}`);
     });

@@ -14,7 +14,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { versionsKey, versionsPrefix } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { nodeNameOf } from '../user.ts';
-import { parseSelection, selects } from '../watch/selection.ts';
+import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
 import { isRemembered, type PastVersion, readVersion } from '../writes/versions.ts';
 
 export function asksForPast({ verb, path, query }: Call): boolean {
@@ -31,13 +31,16 @@ export async function answerPast(call: Call): Promise<ApiResponse> {
   if (atMs === undefined) throw badParameter('at', '', 'must be milliseconds since 1970');
   const name = path.name === undefined ? undefined : keyOfCall(call);
   await backend.cache.waitUntilCurrent();
-  const found = await objectsAt(call, { atMs, ...(name === undefined ? {} : { key: name }) });
+  const stored = await objectsAt(call, { atMs, ...(name === undefined ? {} : { key: name }) });
+  const found = await backend.converter.readAll(kind, stored, call.request.signal);
   if (name !== undefined) {
     if (!found[0]) throw notFound(kind, path.name ?? '');
     return objectAnswer(call, found[0]);
   }
   const selection = parseSelection(kind, path.namespace, query);
-  const selected = found.filter((object) => selects(selection, object));
+  const selected = found.filter(
+    (object) => selects(selection, object) && selectsConverted(selection, object),
+  );
   return listAnswer(call, selected, { resourceVersion: String(backend.cache.revision) });
 }
 
@@ -70,7 +73,5 @@ async function objectsAt(
   for (const [changed, { before, revision }] of later)
     if (before)
       objects.set(changed, new CachedObject(changed, revision, Buffer.from(JSON.stringify(before))));
-  return [...objects]
-    .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([, object]) => object.inVersion(kind));
+  return [...objects].sort(([left], [right]) => (left < right ? -1 : 1)).map(([, object]) => object);
 }

@@ -23,6 +23,13 @@ export async function answerVersions(call: Call): Promise<ApiResponse> {
     .map(readVersion)
     .filter(({ unreadable, time }) => unreadable === undefined && time >= since);
   const versions = readable.sort((left, right) => right.revision - left.revision);
+  const changes = versions.filter(({ before }) => before !== undefined);
+  const converted = await backend.converter.convert(
+    served.kind,
+    changes.map(({ before }) => before!),
+    { version: served.kind.version, signal: call.request.signal },
+  );
+  for (const [index, change] of changes.entries()) change.before = converted[index]!;
   return jsonResponse(200, {
     apiVersion: 'gantry.dev/v1',
     kind: 'VersionList',

@@ -66,9 +66,13 @@ export class CachedObject {
     return new CachedObject(this.key, revision, replaceRevision(this.bytes, this.revision, revision));
   }
 
-  /** The object as the kind's version, or view, shows it. */
+  /**
+   * The object as the kind's version, or view, shows it. An object that only a webhook can convert stays as it is:
+   * `VersionConverter` reads those.
+   */
   inVersion(kind: AnyKind): CachedObject {
     if (kind.view) return this.#shownBy(kind.view);
+    if (kind.conversion && this.storedVersion !== kind.version) return this;
     return kind.storageVersion === undefined || this.#fits === kind ? this : this.#definedBy(kind);
   }
 
@@ -90,6 +94,11 @@ export class CachedObject {
     if (field === 'metadata.name') return splitKey(this.key).name;
     if (field === 'metadata.namespace') return splitKey(this.key).namespace;
     return this.#selectable(kind).fields[field];
+  }
+
+  /** The version in its apiVersion. */
+  get storedVersion(): string {
+    return this.fact(versionOf);
   }
 
   /** Deletion was asked for. */
@@ -128,6 +137,10 @@ export class CachedObject {
     this.#metas = [meta, ...this.#metas.slice(0, 1)];
     return meta;
   }
+}
+
+function versionOf({ apiVersion }: AnyObject): string {
+  return apiVersion.slice(apiVersion.indexOf('/') + 1);
 }
 
 function isTerminating({ metadata }: AnyObject): boolean {

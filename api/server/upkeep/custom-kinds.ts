@@ -154,7 +154,8 @@ export class CustomKinds {
       await this.#change(definition, withoutHold);
       return true;
     }
-    const kind = storedKind(definition);
+    // Deletion changes only metadata, so each object stays in its version: the webhook is often uninstalled by now.
+    const { storageVersion: _version, conversion: _conversion, ...kind } = storedKind(definition);
     const { keys } = cache.kind(kind);
     if (keys.length === 0) {
       await this.#change(definition, withoutHold);

@@ -22,7 +22,7 @@ import {
 } from '../objects/object-lifecycle.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { componentNames, nodeNameOf } from '../user.ts';
-import { parseSelection, selects } from '../watch/selection.ts';
+import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
 import type { Guard } from '../writes/disruption-guard.ts';
 import type { Changed } from '../writes/object-store.ts';
 import type { Change } from '../writes/proposal.ts';
@@ -42,10 +42,14 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
   const parameters = deleteParameters(query, deleteBody(call));
   const selection = parseSelection(served.kind, path.namespace, query);
   const revision = await backend.cache.waitUntilCurrent();
-  const keys: string[] = [];
-  for (const object of backend.cache.kind(served.kind).list({ namespace: path.namespace })) {
-    if (selects(selection, object)) keys.push(object.key);
-  }
+  let found = [...backend.cache.kind(served.kind).list({ namespace: path.namespace })].filter((object) =>
+    selects(selection, object),
+  );
+  if (selection.convertedFields.length > 0)
+    found = (await backend.converter.readAll(served.kind, found)).filter((object) =>
+      selectsConverted(selection, object),
+    );
+  const keys = found.map(({ key }) => key);
   const deleted: CachedObject[] = [];
   await mapConcurrently(keys, 32, async (key) => {
     try {

@@ -34,8 +34,11 @@ export async function readObject(call: Call): Promise<CachedObject> {
         ...{ kind: served.kind, key: keyOfCall(call), asOf },
         since: pastBegins(call.backend, { user, kind: served.kind, namespace: path.namespace }),
       }));
-  const object = found?.inVersion(served.kind);
   const { kind } = served;
+  const object =
+    found && kind.conversion
+      ? await call.backend.converter.read(kind, found, call.request.signal)
+      : found?.inVersion(kind);
   // To whoever may not read it, what is there and what is not look the same.
   const mayTell = kind.group !== '' || !['configmaps', 'secrets'].includes(kind.plural);
   if (!object && mayTell) throw notFound(kind, path.name ?? '');

@@ -16,7 +16,7 @@ import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
 import { selected } from '../watch/selected.ts';
-import { parseSelection, type Selection, selects, selectsAll } from '../watch/selection.ts';
+import { parseSelection, type Selection, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { asReadError } from './get.ts';
 
@@ -37,7 +37,16 @@ interface PageRequest {
 
 export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
-  return listAnswer(call, await shownAs(call.served.kind, objects), listMetaOf(objects, page));
+  const { kind } = call.served;
+  const shown = kind.conversion ? converted(call, objects) : shownAs(kind, objects);
+  return listAnswer(call, await shown, listMetaOf(objects, page));
+}
+
+async function converted(call: Call, objects: readonly CachedObject[]): Promise<CachedObject[]> {
+  const { backend, served, path, query, request } = call;
+  const selection = parseSelection(served.kind, path.namespace, query);
+  const all = await backend.converter.readAll(served.kind, objects, request.signal);
+  return all.filter((object) => selectsConverted(selection, object));
 }
 
 const shownAtOnce = 100;

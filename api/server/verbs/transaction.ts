@@ -38,7 +38,10 @@ export async function postTransaction(
   const answers = await Promise.all(
     operations.map(async (operation, index) => {
       const headers = { ...request.headers, ...operation.headers };
-      const answer = await handle(within, { ...request, ...operation, headers });
+      // A spread copies no getters, and the request of a socket has these two.
+      const { signal, remoteAddress } = request;
+      const connection = { signal, ...(remoteAddress === undefined ? {} : { remoteAddress }) };
+      const answer = await handle(within, { ...request, ...connection, ...operation, headers });
       if (answer.status >= 300) failure ??= failureOf(answer, index);
       joint.end(answer.status < 300 ? 'done' : 'failed');
       return answer.body as Buffer;

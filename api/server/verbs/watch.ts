@@ -12,6 +12,7 @@ import type { KindCache, KindEvent } from '../watch/kind-cache.ts';
 import { parseSelection, type Selection, selects } from '../watch/selection.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { eventFor } from '../watch/watch-hub.ts';
+import { convertedFrames, storedFormat } from './converted-watch.ts';
 
 /** Without timeoutSeconds a watch lives 30 to 60 minutes, so that clients spread over restarted servers. */
 const defaultTimeoutSeconds = 1800;
@@ -31,7 +32,8 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   }
 
   // Nothing is awaited from here on, so that the stream begins exactly where the initial events end.
-  const format = eventFormat(served, representationOf(call), clock);
+  const asked = eventFormat(served, representationOf(call), clock);
+  const format = served.kind.conversion ? storedFormat(asked) : asked;
   const kindCache = cache.kind(served.kind);
   const replay = revision === undefined || revision === 0 || sendInitialEvents === true;
   const events = replay ? [] : kindCache.eventsAfter(revision);
@@ -49,7 +51,9 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   if (request.signal.aborted) queue.end();
   else request.signal.addEventListener('abort', () => queue.end(), { once: true });
   queue.onEnd(() => timer.cancel());
-  return streamAnswer(queue);
+  return streamAnswer(
+    served.kind.conversion ? convertedFrames(queue, { call, selection, format: asked }) : queue,
+  );
 }
 
 function watchParameters(query: URLSearchParams): {

@@ -14,6 +14,7 @@ import { CachedObject, describeValue } from '../objects/cached-object.ts';
 import { allocationKey, storeKey } from '../objects/keys.ts';
 import { encodeObject, withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
+import type { VersionConverter } from '../objects/version-converter.ts';
 import { refuseUnreadable } from '../sealing/unreadable.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import { fitted } from '../transactions/fitted.ts';
@@ -77,6 +78,7 @@ export interface WriteObserver {
 export interface ObjectStoreParts {
   store: WriteStore;
   cache: WatchCache;
+  converter: VersionConverter;
   allocations: AllocationRecords;
   expiry: Expiry;
   lock: Lock;
@@ -86,13 +88,15 @@ export interface ObjectStoreParts {
 export class ObjectStore {
   readonly #store: WriteStore;
   readonly #cache: WatchCache;
+  readonly #converter: VersionConverter;
   readonly #expiry: Expiry;
   readonly #allocations: AllocationRecords;
   readonly #allocated: AllocatedWrites;
   readonly #lock: Lock;
   readonly #journal: ObjectStoreParts['journal'];
 
-  constructor({ store, cache, allocations, expiry, lock, journal }: ObjectStoreParts) {
+  constructor({ store, cache, converter, allocations, expiry, lock, journal }: ObjectStoreParts) {
+    this.#converter = converter;
     this.#lock = lock;
     this.#journal = journal;
     this.#allocations = allocations;
@@ -107,6 +111,7 @@ export class ObjectStore {
     return new ObjectStore({
       store: transaction,
       cache: this.#cache,
+      converter: this.#converter,
       allocations: new JointAllocationRecords(this.#cache),
       expiry: this.#expiry,
       lock: noLock,
@@ -121,7 +126,18 @@ export class ObjectStore {
   }
 
   /** Throws ApiError AlreadyExists; NotFound or Forbidden when the namespace is missing or terminating. */
-  async create(
+  create(kind: AnyKind, object: AnyObject, options: CreateOptions): Promise<CachedObject> {
+    return kind.conversion
+      ? this.#createConverted(kind, object, options)
+      : this.#create(kind, object, options);
+  }
+
+  async #createConverted(kind: AnyKind, object: AnyObject, options: CreateOptions): Promise<CachedObject> {
+    const stored = await this.#converter.toStorage(kind, object);
+    return this.#converter.read(kind, await this.#create(kind, stored, options));
+  }
+
+  async #create(
     kind: AnyKind,
     object: AnyObject,
     { dryRun, guard, place, author }: CreateOptions,
@@ -169,6 +185,7 @@ export class ObjectStore {
    * throws is thrown. Objects come and go in the version of `kind`. Throws ApiError NotFound.
    */
   change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
+    if (kind.conversion) return this.changeAfter(kind, key, async (current) => decide(current), options);
     return this.#lock.run(storeKey(kind, key), async () => {
       const { type, object } = await this.#change(kind, key, decide, options);
       return { type, object: object.inVersion(kind) };
@@ -202,15 +219,21 @@ export class ObjectStore {
   ): Promise<Changed> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const current = await this.#fetchExisting(kind, key);
-      const change = await decide(current.inVersion(kind));
+      const shown = await this.#converter.read(kind, current);
+      const change = await this.#inStorageVersion(kind, await decide(shown));
       const proposal = propose(kind, current, () => change);
-      if (isNoOp(proposal)) return { type: 'unchanged', object: current.inVersion(kind) };
+      if (isNoOp(proposal)) return { type: 'unchanged', object: shown };
       const { type, object } = await this.#lock.run(storeKey(kind, key), () =>
         this.#write(kind, proposal, options),
       );
-      if (type !== 'undecided') return { type, object: object.inVersion(kind) };
+      if (type !== 'undecided') return { type, object: await this.#converter.read(kind, object) };
     }
     throw conflict(kind, splitKey(key).name, 'the object keeps changing; please try again');
+  }
+
+  async #inStorageVersion(kind: AnyKind, change: Change): Promise<Change> {
+    if (!kind.conversion || change.type === 'remove') return change;
+    return { type: 'put', object: await this.#converter.toStorage(kind, change.object) };
   }
 
   async #write(

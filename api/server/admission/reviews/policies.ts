@@ -115,19 +115,20 @@ interface Failure {
 }
 
 /** Throws ApiError with what the first rule says that is broken and denies the request. */
-export function checkPolicies(bound: readonly BoundPolicy[], subject: Subject, objects: Objects): void {
-  const denials = bound.flatMap(({ policy, binding }) => {
-    const form = wantedForm(policy.matcher, subject, objects);
-    if (!form || !wantedForm(matcherOf(binding.spec.matchResources), subject, objects)) return [];
-    const variables = variablesOf(subject, admissionRequest(subject, form, objects));
-    const failures = failuresOf({ policy, binding }, subject, variables);
-    return failures
-      .filter((failure) => tell({ policy, binding }, subject, failure))
-      .map((failure) => ({
-        ...failure,
-        message: `${titleOf({ policy, binding })} denied request: ${failure.message}`,
-      }));
-  });
+export async function checkPolicies(
+  bound: readonly BoundPolicy[],
+  subject: Subject,
+  objects: Objects,
+): Promise<void> {
+  const denials: Failure[] = [];
+  for (const each of bound) {
+    const form = wantedForm(each.policy.matcher, subject, objects);
+    if (!form || !wantedForm(matcherOf(each.binding.spec.matchResources), subject, objects)) continue;
+    const request = admissionRequest(subject, form, (await form.convert?.(objects)) ?? objects);
+    for (const failure of await failuresOf(each, subject, variablesOf(subject, request)))
+      if (tell(each, subject, failure))
+        denials.push({ ...failure, message: `${titleOf(each)} denied request: ${failure.message}` });
+  }
   if (denials[0]) throw denied(subject, denials[0]);
 }
 
@@ -156,9 +157,9 @@ function tell(bound: BoundPolicy, { call }: Subject, { message, index }: Failure
   return validationActions.includes('Deny');
 }
 
-function failuresOf(bound: BoundPolicy, subject: Subject, variables: CelVariables): Failure[] {
+async function failuresOf(bound: BoundPolicy, subject: Subject, variables: CelVariables): Promise<Failure[]> {
   const { policy, binding } = bound;
-  const params = paramsOf(policy.spec.paramKind, binding.spec.paramRef, subject);
+  const params = await paramsOf(policy.spec.paramKind, binding.spec.paramRef, subject);
   if (typeof params === 'string') return [{ message: params, reason: 'Invalid', index: 0 }];
   const { namespace = '', call } = subject;
   const own = call.backend.cache.kind(names.Namespace).get(namespace)?.parse() ?? null;

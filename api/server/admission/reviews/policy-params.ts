@@ -9,11 +9,11 @@ import type { Subject } from './subject.ts';
 type ParamKind = ValidatingAdmissionPolicy['spec']['paramKind'];
 
 /** Text says why there are none where there must be some. A policy that has no parameters is evaluated once. */
-export function paramsOf(
+export async function paramsOf(
   paramKind: ParamKind,
   ref: ParamRef | undefined,
   { call: { backend }, namespace: requested }: Subject,
-): readonly (AnyObject | null)[] | string {
+): Promise<readonly (AnyObject | null)[] | string> {
   if (!paramKind) return [null];
   const [version = '', group = ''] = paramKind.apiVersion.split('/').reverse();
   const served = backend.kinds.byKind(group, version, paramKind.kind);
@@ -36,5 +36,5 @@ export function paramsOf(
   }
   if (found.length === 0 && parameterNotFoundAction === 'Deny')
     return 'failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction';
-  return found.map((object) => object.inVersion(kind).parse());
+  return (await backend.converter.readAll(kind, found)).map((object) => object.parse());
 }

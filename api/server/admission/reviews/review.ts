@@ -47,7 +47,7 @@ export class Review {
   }
 
   async #check(objects: Objects): Promise<void> {
-    checkPolicies(this.#concerned.policies, this.#subject, objects);
+    await checkPolicies(this.#concerned.policies, this.#subject, objects);
     await checkByHooks(this.#concerned.checking, this.#subject, objects);
   }
 }

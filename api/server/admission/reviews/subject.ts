@@ -7,7 +7,6 @@ import type { Operation } from '../../../kinds/admission/request-rules.ts';
 import type { AnyKind } from '../../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../../kinds/names.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
-import { conversionOf } from '../../agents/object-conversion.ts';
 import type { Call } from '../../call.ts';
 import { kindId } from '../../objects/keys.ts';
 import type { ServedKind } from '../../objects/kind-table.ts';
@@ -35,9 +34,11 @@ export interface Objects {
 export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
+  /** Calls the kind's conversion webhook. `show` is given the result. */
+  convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
   /** What a changed object of this form makes of the one it showed. */
-  take(changed: AnyObject, shown: AnyObject): AnyObject;
+  take(changed: AnyObject, shown: AnyObject): AnyObject | Promise<AnyObject>;
 }
 
 export interface Subject {
@@ -64,10 +65,8 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
     const resource = { group, version, resource: plural };
     if (part) return { resource, kind: partKind(part, kind, other), ...asItIs };
     if (call.path.subresource === 'scale') return { resource, kind: scaleKind, ...scaleForm(kind) };
-    // What a webhook converts is shown as it is stored, whatever version a rule names.
-    if (conversionOf(call.backend.cache, kind))
-      return { resource, kind: { group, version: kind.version, kind: kind.kind }, ...asItIs };
-    return { resource, kind: { group, version, kind: other.kind }, ...viewForm(call, served) };
+    const form = kind.conversion ? convertedForm(call, other) : viewForm(call, served);
+    return { resource, kind: { group, version, kind: other.kind }, ...form };
   };
   return [formOf(call.served), ...others.map(formOf)];
 }
@@ -85,6 +84,22 @@ function scaleForm(kind: AnyKind): Pick<Form, 'show' | 'take'> {
   return {
     show: (object) => scaleOf(kind, object),
     take: (changed, shown) => kind.scale!.withReplicas(shown, Number(changed.spec?.['replicas'] ?? 0)),
+  };
+}
+
+function convertedForm(
+  { backend, served, request }: Call,
+  other: AnyKind,
+): Pick<Form, 'convert' | 'show' | 'take'> {
+  const convert = async (object: AnyObject, { version }: AnyKind): Promise<AnyObject> =>
+    (await backend.converter.convert(served.kind, [object], { version, signal: request.signal }))[0]!;
+  return {
+    convert: async ({ object, old }) => ({
+      object: object && (await convert(object, other)),
+      old: old && (await convert(old, other)),
+    }),
+    show: asItIs.show,
+    take: (changed) => convert(changed, served.kind),
   };
 }
 

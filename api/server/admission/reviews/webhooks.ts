@@ -136,7 +136,7 @@ async function callHook(
   const { call } = subject;
   const form = wantedForm(webhook, subject, objects);
   if (!form) return undefined;
-  const request = admissionRequest(subject, form, objects);
+  const request = admissionRequest(subject, form, (await form.convert?.(objects)) ?? objects);
   if (!isMeant(hook, subject, request)) return undefined;
   try {
     const answer = readAnswer(await ask(webhook, subject, request), { webhook, uid: request.uid, mayChange });

@@ -1,8 +1,9 @@
-/** A custom kind whose versions differ: one has a size, the other, which is stored, a length. */
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+/** A custom kind whose versions differ: one has a size, the other, which is stored at first, a length. */
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { type HookServer, startHookServer } from '../admission/reviews/hook-server.ts';
-import { TestServer, take } from '../test-server.ts';
+import { type HookServer, patches, says, startHookServer } from '../admission/reviews/hook-server.ts';
+import { admin, TestServer, take } from '../test-server.ts';
 
 const group = 'conv.example.com';
 const things = (version: string) => `/apis/${group}/${version}/namespaces/default/things`;
@@ -39,6 +40,8 @@ let hooks: HookServer;
 beforeAll(async () => {
   server = await TestServer.start();
   hooks = await startHookServer({
+    deny: says({ allowed: false, status: { message: 'no things' } }),
+    lengthen: patches({ op: 'replace', path: '/spec/length', value: 9 }),
     convert({ apiVersion, kind, request }, answer) {
       const convertedObjects = request.objects.map((each: Json) =>
         converted(each, request.desiredAPIVersion),
@@ -145,4 +148,227 @@ it.each<[string, (response: Json) => void]>([
     message: expect.stringContaining(failed + message),
   });
   expect((await server.get(`${things('v1')}/${name}`)).status).toBe(200);
+});
+
+describe('a changed storage version', () => {
+  let kinds = 0;
+
+  /** A kind of its own with one object `a`, written while v1 was the storage version; v2 is the storage version now. */
+  async function upgraded(strategy: 'Webhook' | 'None' = 'Webhook') {
+    const plural = `widget${kinds++}s`;
+    const clientConfig = { url: `${hooks.url}/convert`, caBundle: hooks.caBundle };
+    const webhook = { clientConfig, conversionReviewVersions: ['v1'] };
+    const draft: Json = definition(strategy === 'Webhook' ? { strategy, webhook } : { strategy });
+    const kind = `Widget${kinds}`;
+    Object.assign(draft.spec, { names: { plural, kind } });
+    draft.spec.versions[1].selectableFields = [{ jsonPath: '.spec.size' }];
+    await server.post(definitions, { ...draft, metadata: { name: `${plural}.${group}` } });
+    const [v1, v2] = ['v1', 'v2'].map((version) => things(version).replace('things', plural)) as [
+      string,
+      string,
+    ];
+    await eventually('the kind is served', async () => (await server.get(v1)).status === 200);
+    await server.post(v1, { metadata: { name: 'a' }, spec: { length: 3 } });
+    const url = `${definitions}/${plural}.${group}`;
+    const versions = draft.spec.versions.map((each: Json) => ({ ...each, storage: !each.storage }));
+    const changed = await change(url, { spec: { versions } });
+    const stored = async (name = 'a'): Promise<Json> => {
+      const { kv } = await server.store.get(storeKey({ group, plural }, `default/${name}`));
+      return JSON.parse(String(kv?.value));
+    };
+    return { v1, v2, url, kind, versions, changed, stored };
+  }
+
+  /** Returns when the server serves the changed definition. */
+  async function change(url: string, patch: object) {
+    const answer = await server.mergePatch(url, patch);
+    await server.get(url);
+    return answer;
+  }
+
+  it('is added to status.storedVersions in the same write, and rewrites no object', async () => {
+    const { changed, stored } = await upgraded();
+    expect(changed.body.status.storedVersions).toEqual(['v1', 'v2']);
+    expect(changed.headers['warning']).toBeUndefined();
+    expect(await stored()).toMatchObject({ apiVersion: `${group}/v1`, spec: { length: 3 } });
+  });
+
+  it('leaves old objects readable in every version, next to new ones', async () => {
+    const { v1, v2, stored } = await upgraded();
+    await server.post(v1, { metadata: { name: 'b' }, spec: { length: 4 } });
+    expect(await stored('b')).toMatchObject({ apiVersion: `${group}/v2`, spec: { size: 4 } });
+    expect((await server.get(`${v2}/a`)).body.spec).toEqual({ size: 3 });
+    expect((await server.get(`${v1}/a`)).body.spec).toEqual({ length: 3 });
+    const specs = async (url: string) => (await server.get(url)).body.items.map(({ spec }: Json) => spec);
+    expect(await specs(v2)).toEqual([{ size: 3 }, { size: 4 }]);
+    expect(await specs(v1)).toEqual([{ length: 3 }, { length: 4 }]);
+    expect(await specs(`${v2}?fieldSelector=spec.size=3`)).toEqual([{ size: 3 }]);
+    const abort = new AbortController();
+    const events = await take(server.watch(`${v2}?watch=true`, { signal: abort.signal }), 2);
+    abort.abort();
+    expect(events.map(({ object }) => object.spec)).toEqual([{ size: 3 }, { size: 4 }]);
+  });
+
+  const labels = { metadata: { name: 'a', labels: { x: 'y' } } };
+  const apply = (url: string, body: object) =>
+    server.raw('PATCH', `${url}?fieldManager=test`, body, {
+      headers: { 'content-type': 'application/apply-patch+yaml' },
+    });
+  const writes: Record<string, (url: string, type: object) => Promise<{ status: number }>> = {
+    patch: (url) => server.mergePatch(url, labels),
+    'update without a change': async (url) => server.put(url, (await server.get(url)).body),
+    apply: (url, type) => apply(url, { ...type, ...labels }),
+  };
+  it.each(Object.keys(writes).flatMap((verb) => [[verb, 'v1'] as const, [verb, 'v2'] as const]))(
+    'converts an old object on %s in %s',
+    async (verb, version) => {
+      const { kind, stored, ...urls } = await upgraded();
+      const { status } = await writes[verb]!(`${urls[version]}/a`, {
+        apiVersion: `${group}/${version}`,
+        kind,
+      });
+      expect(status).toBe(200);
+      expect(await stored()).toMatchObject({ apiVersion: `${group}/v2`, spec: { size: 3 } });
+    },
+  );
+
+  it('lets server-side apply create an object in another version', async () => {
+    const { v1, kind, stored } = await upgraded();
+    const object = { apiVersion: `${group}/v1`, kind, metadata: { name: 'b' }, spec: { length: 5 } };
+    expect((await apply(`${v1}/b`, object)).status).toBe(201);
+    expect((await stored('b')).spec).toEqual({ size: 5 });
+  });
+
+  it('keeps the fields of an old object that a finalizer holds', async () => {
+    const { v2, stored } = await upgraded();
+    await server.delete(`${v2}/a?propagationPolicy=Orphan`);
+    expect(await stored()).toMatchObject({ metadata: { finalizers: ['orphan'] }, spec: { size: 3 } });
+  });
+
+  it('deletes by field selector only what matches after conversion', async () => {
+    const { v2 } = await upgraded();
+    await server.post(v2, { metadata: { name: 'b' }, spec: { size: 4 } });
+    const { body } = await server.delete(`${v2}?fieldSelector=spec.size!=3`);
+    expect(body.items.map(({ metadata }: Json) => metadata.name)).toEqual(['b']);
+  });
+
+  it('reports an old object that leaves a watch with a field selector, and comes back', async () => {
+    const { v2 } = await upgraded();
+    const { resourceVersion } = (await server.get(v2)).body.metadata;
+    for (const size of [4, 5, 3]) await server.mergePatch(`${v2}/a`, { spec: { size } });
+    const abort = new AbortController();
+    const url = `${v2}?watch=true&fieldSelector=spec.size=3&resourceVersion=${resourceVersion}`;
+    const events = await take(server.watch(url, { signal: abort.signal }), 2);
+    abort.abort();
+    expect(events.map(({ type, object }) => [type, object.spec.size])).toEqual([
+      ['DELETED', 3],
+      ['ADDED', 3],
+    ]);
+  });
+
+  it('converts the history of an object', async () => {
+    const { v2 } = await upgraded();
+    const past = await server.get(`${v2}/a?at=${Date.now() + 1000}`);
+    expect(past.body.spec).toEqual({ size: 3 });
+    await server.mergePatch(`${v2}/a`, { spec: { size: 4 } });
+    const { items } = (await server.get(`${v2}/a?versions=true`)).body;
+    expect(items[0].before).toMatchObject({ apiVersion: `${group}/v2`, spec: { size: 3 } });
+  });
+
+  it('writes nothing, and ends a watch with an error, while the webhook fails', async () => {
+    const { v2, stored } = await upgraded();
+    spoil = (response) => void (response.result.status = 'Failure');
+    expect((await server.mergePatch(`${v2}/a`, labels)).status).toBe(500);
+    expect(await stored()).toMatchObject({ apiVersion: `${group}/v1`, spec: { length: 3 } });
+    expect(await take(server.watch(`${v2}?watch=true`), 1)).toMatchObject([
+      { type: 'ERROR', object: { code: 500 } },
+    ]);
+  });
+
+  it('does not need the webhook to delete the definition', async () => {
+    const { url } = await upgraded();
+    spoil = (response) => void (response.result.status = 'Failure');
+    await server.delete(url);
+    await eventually('the definition is gone', async () => (await server.get(url)).status === 404);
+  });
+
+  it('need not be served', async () => {
+    const { v1, url, versions, stored } = await upgraded();
+    await change(url, { spec: { versions: [versions[0], { ...versions[1], served: false }] } });
+    expect((await server.mergePatch(`${v1}/a`, labels)).body.spec).toEqual({ length: 3 });
+    expect((await stored()).spec).toEqual({ size: 3 });
+  });
+
+  it('keeps the old version until status.storedVersions drops it, which warns of unmigrated objects', async () => {
+    const { v2, url, versions } = await upgraded();
+    const removal = { spec: { versions: [versions[1]] } };
+    expect((await change(url, removal)).body.message).toContain('"v1": must appear in spec.versions');
+    const record = (storedVersions: string[], query = '') =>
+      server.mergePatch(`${url}/status${query}`, { status: { storedVersions } });
+    expect((await record(['v1'])).body.message).toContain('must have the storage version v2');
+    expect(String((await record(['v2'], '?dryRun=All')).headers['warning'])).toContain(
+      'objects are still stored in version v1 (default/a)',
+    );
+    await server.mergePatch(`${v2}/a`, {});
+    expect((await record(['v2'])).headers['warning']).toBeUndefined();
+    expect((await change(url, removal)).status).toBe(200);
+    expect((await server.get(`${v2}/a`)).body.spec).toEqual({ size: 3 });
+  });
+
+  it('warns without a webhook that objects will lose fields, and reverting it restores them', async () => {
+    const { v1, url, versions, changed } = await upgraded('None');
+    expect(String(changed.headers['warning'])).toContain(
+      'stored objects use (spec.length); these objects lose them at their next write: default/a',
+    );
+    await change(url, {
+      spec: { versions: versions.map((each: Json) => ({ ...each, storage: !each.storage })) },
+    });
+    expect((await server.get(`${v1}/a`)).body.spec).toEqual({ length: 3 });
+  });
+});
+
+describe('admission webhooks for a converted kind', () => {
+  const configurations = '/apis/admissionregistration.k8s.io/v1';
+
+  async function register(type: 'validating' | 'mutating', path: string, apiVersions: string[]) {
+    const url = `${configurations}/${type}webhookconfigurations`;
+    const webhook = {
+      ...{ name: 'things.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] },
+      clientConfig: { url: `${hooks.url}/${path}`, caBundle: hooks.caBundle },
+      rules: [{ apiGroups: [group], apiVersions, operations: ['CREATE'], resources: ['things'] }],
+    };
+    await server.post(url, { metadata: { name: 'things' }, webhooks: [webhook] });
+    await server.get(`${url}/things`);
+    onTestFinished(async () => void (await server.delete(`${url}/things`)));
+  }
+
+  /** As over a socket, where `signal` is a getter of the prototype. */
+  async function post(url: string, body: object): Promise<{ status: number; message: string }> {
+    const request = Object.assign(Object.create({ signal: new AbortController().signal }), {
+      ...{ method: 'POST', url, user: admin, headers: { 'content-type': 'application/json' } },
+      body: Buffer.from(JSON.stringify(body)),
+    });
+    const answer = await server.server.handle(request);
+    return { status: answer.status, message: JSON.parse(String(answer.body)).message };
+  }
+
+  it.each(['v1', 'v2'])('are called for a request in %s, also inside a transaction', async (version) => {
+    await register('validating', 'deny', ['*']);
+    const body = { metadata: { name: 'denied' } };
+    const denied = { status: 400, message: expect.stringContaining('no things') };
+    expect(await post(things(version), body)).toEqual(denied);
+    const operations = [{ method: 'POST', path: things(version), body }];
+    expect(await post('/apis/gantry.dev/v1/transactions', { operations })).toEqual(denied);
+  });
+
+  it('see and change the object in the version that their rules name', async () => {
+    await register('mutating', 'lengthen', ['v1']);
+    const { body } = await server.post(things('v2'), { metadata: { name: 'longer' }, spec: { size: 1 } });
+    expect(body.spec).toEqual({ size: 9 });
+    expect(hooks.seen.findLast(({ operation }) => operation)).toMatchObject({
+      kind: { version: 'v1' },
+      requestKind: { version: 'v2' },
+      object: { spec: { length: 1 } },
+    });
+  });
 });

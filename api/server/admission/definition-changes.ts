@@ -1,0 +1,91 @@
+/**
+ * Warns when a change to a CustomResourceDefinition would cost stored objects their data. Kubernetes accepts such
+ * changes, so Gantry does too. The objects keep their fields in the store until their next write, so reverting the
+ * change restores them; a dry run shows the warning beforehand.
+ */
+
+import { isBuiltIn } from '../../kinds/custom/built-in.ts';
+import { storedKind } from '../../kinds/custom/custom-kind.ts';
+import type { CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
+import { servedSchema } from '../../kinds/custom/served-schema.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Call } from '../call.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
+import { sameJson } from '../objects/object-bytes.ts';
+import type { JsonSchema } from '../schema/json-schema.ts';
+import { unknownFields } from '../schema/unknown-fields.ts';
+
+const namedAtMost = 3;
+
+export function warnOfDataLoss({ backend, warnings }: Call, object: AnyObject, before: AnyObject): void {
+  const [next, old] = [object, before] as unknown as [CustomResourceDefinition, CustomResourceDefinition];
+  if (isBuiltIn(next)) return;
+  const dropped = (old.status?.storedVersions ?? []).filter(
+    (version) => !next.status?.storedVersions?.includes(version),
+  );
+  const isSchemaChanged = !sameJson(schemaFacts(next), schemaFacts(old));
+  if (dropped.length === 0 && !isSchemaChanged) return;
+  const objects = [...backend.cache.kind(storedKind(old)).list()];
+  const found = [
+    ...dropped.flatMap((version) => unmigrated(objects, version)),
+    ...(isSchemaChanged ? prunedFields(objects, next, old) : []),
+  ];
+  // A write that loses a race is decided again.
+  warnings.push(...found.filter((warning) => !warnings.includes(warning)));
+}
+
+function schemaFacts({ spec }: CustomResourceDefinition): unknown {
+  return [
+    spec.conversion?.strategy,
+    spec.versions.map(({ name, storage, schema }) => [name, storage, schema]),
+  ];
+}
+
+function unmigrated(objects: readonly CachedObject[], version: string): string[] {
+  const keys = objects.filter(({ storedVersion }) => storedVersion === version).map(({ key }) => key);
+  if (keys.length === 0) return [];
+  return [
+    `status.storedVersions: objects are still stored in version ${version} (${some(keys)}); write each of them once before you remove that version from spec.versions`,
+  ];
+}
+
+function prunedFields(
+  objects: readonly CachedObject[],
+  next: CustomResourceDefinition,
+  old: CustomResourceDefinition,
+): string[] {
+  const [prunedNext, prunedOld] = [pruning(next), pruning(old)];
+  const fields = new Set<string>();
+  const keys: string[] = [];
+  for (const object of objects) {
+    const pruned = prunedNext(object);
+    const already = new Set(pruned.length > 0 ? prunedOld(object) : []);
+    const lost = pruned.filter((field) => !already.has(field));
+    if (lost.length > 0) keys.push(object.key);
+    for (const field of lost) fields.add(field);
+  }
+  if (keys.length === 0) return [];
+  return [
+    `spec.versions: the new schema does not have fields that stored objects use (${some([...fields])}); these objects lose them at their next write: ${some(keys)}`,
+  ];
+}
+
+/** The fields that a definition drops from a stored object. Without a webhook, the storage version's schema decides. */
+function pruning(definition: CustomResourceDefinition): (object: CachedObject) => string[] {
+  const kind = storedKind(definition);
+  const schemas = new Map(
+    definition.spec.versions.map(({ name, schema }) => [
+      name,
+      servedSchema({ ...kind, version: name }, schema.openAPIV3Schema) as JsonSchema,
+    ]),
+  );
+  return (object) => {
+    const schema = schemas.get(kind.conversion ? object.storedVersion : kind.version);
+    return schema ? unknownFields(schema, object.parse()).map(({ path }) => path) : [];
+  };
+}
+
+function some(names: readonly string[]): string {
+  const more = names.length > namedAtMost ? ` and ${names.length - namedAtMost} more` : '';
+  return `${names.slice(0, namedAtMost).join(', ')}${more}`;
+}

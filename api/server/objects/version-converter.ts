@@ -1,0 +1,75 @@
+/**
+ * Converts custom objects at the boundary of the store, as Kubernetes does. A request runs in the version that it
+ * names: each object that it reads is converted from the version that the object was stored in, and each object
+ * that it writes is converted to the current storage version.
+ *
+ * Invariant: the apiVersion of an object whose kind has a conversion webhook changes only through that webhook.
+ */
+import type { AnyKind, ConversionWebhook } from '../../kinds/define-kind.ts';
+import { apiVersionOf } from '../../kinds/names.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { CachedObject } from './cached-object.ts';
+import type { KindTable } from './kind-table.ts';
+
+export interface VersionConverterParts {
+  kinds: KindTable;
+  /** Gives the objects in `apiVersion`, in the same order. */
+  callWebhook(
+    objects: readonly AnyObject[],
+    call: { conversion: ConversionWebhook; apiVersion: string; signal: AbortSignal },
+  ): Promise<AnyObject[]>;
+}
+
+/** Every method throws ApiError InternalError when the webhook fails. */
+export class VersionConverter {
+  readonly #parts: VersionConverterParts;
+
+  constructor(parts: VersionConverterParts) {
+    this.#parts = parts;
+  }
+
+  /** Stored objects in the version of `kind`, in the same order. */
+  async readAll(
+    kind: AnyKind,
+    stored: readonly CachedObject[],
+    signal?: AbortSignal,
+  ): Promise<CachedObject[]> {
+    if (!kind.conversion) return stored.map((object) => object.inVersion(kind));
+    const objects = stored.map((object) => this.#withStoredDefaults(kind, object).parse());
+    const converted = await this.convert(kind, objects, { version: kind.version, signal });
+    return stored.map(({ key, revision }, index) =>
+      new CachedObject(key, revision, Buffer.from(JSON.stringify(converted[index]))).inVersion(kind),
+    );
+  }
+
+  async read(kind: AnyKind, stored: CachedObject, signal?: AbortSignal): Promise<CachedObject> {
+    const [object] = await this.readAll(kind, [stored], signal);
+    return object!;
+  }
+
+  /** The object as it is to be stored. */
+  async toStorage(kind: AnyKind, object: AnyObject): Promise<AnyObject> {
+    const [stored] = await this.convert(kind, [object], { version: kind.storageVersion ?? kind.version });
+    return stored!;
+  }
+
+  /** Calls the webhook only for the objects that are in another version. A kind without one is left as it is. */
+  async convert(
+    { group, conversion }: AnyKind,
+    objects: readonly AnyObject[],
+    { version, signal = new AbortController().signal }: { version: string; signal?: AbortSignal | undefined },
+  ): Promise<AnyObject[]> {
+    if (!conversion) return [...objects];
+    const apiVersion = apiVersionOf({ group, version });
+    const others = objects.filter((object) => object.apiVersion !== apiVersion);
+    const converted = await this.#parts.callWebhook(others, { conversion, apiVersion, signal });
+    let next = 0;
+    return objects.map((object) => (object.apiVersion === apiVersion ? object : converted[next++]!));
+  }
+
+  /** The webhook may rely on defaults that were added to the stored version after the object was written. */
+  #withStoredDefaults({ group, plural }: AnyKind, object: CachedObject): CachedObject {
+    const served = this.#parts.kinds.byPlural(group, object.storedVersion, plural);
+    return served ? object.inVersion(served.kind) : object;
+  }
+}

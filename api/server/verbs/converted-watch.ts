@@ -1,0 +1,92 @@
+/**
+ * A watch of a kind that has a conversion webhook. The watch hub frames events synchronously, so it frames them as
+ * they are stored; this file converts them and frames them again in the format that the client asked for.
+ */
+import { ApiError } from '../../meta/api-error.ts';
+import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
+import { type EventFormat, type EventType, errorFrame } from '../answers/event-format.ts';
+import type { Call } from '../call.ts';
+import { CachedObject } from '../objects/cached-object.ts';
+import { type Selection, selectsConverted } from '../watch/selection.ts';
+
+/** The format in which the hub delivers the events that `convertedFrames` reads. */
+export function storedFormat({ bookmarkOf }: EventFormat): EventFormat {
+  return {
+    shareId: `stored/${bookmarkOf.kind}`,
+    bookmarkOf,
+    frame: (type, { bytes }) => Buffer.from(`{"type":"${type}","object":${bytes}}\n`),
+  };
+}
+
+interface ConvertedWatch {
+  call: Call;
+  selection: Selection;
+  format: EventFormat;
+}
+
+/** Ends with an ERROR event when the webhook fails, so that the client lists again and misses nothing. */
+export async function* convertedFrames(
+  stored: AsyncIterable<Buffer>,
+  watch: ConvertedWatch,
+): AsyncGenerator<Buffer> {
+  try {
+    // A chunk of the hub consists of whole lines.
+    for await (const chunk of stored)
+      yield* await convertLines(chunk.toString().split('\n').slice(0, -1), watch);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    yield errorFrame(error);
+  }
+}
+
+async function convertLines(lines: readonly string[], watch: ConvertedWatch): Promise<Buffer[]> {
+  const { backend, served, request } = watch.call;
+  const events = lines.map((line) => ({
+    line,
+    ...(JSON.parse(line) as { type: string; object: AnyObject }),
+  }));
+  const changes = events.filter(({ type }) => type !== 'BOOKMARK' && type !== 'ERROR');
+  const objects = changes.map(({ object }) => cached(object));
+  const converted = await backend.converter.readAll(served.kind, objects, request.signal);
+  const frames: Buffer[] = [];
+  let next = 0;
+  for (const event of events) {
+    const frame =
+      event === changes[next]
+        ? await frameOf(event.type as EventType, converted[next++]!, watch)
+        : Buffer.from(`${event.line}\n`);
+    if (frame) frames.push(frame);
+  }
+  return frames;
+}
+
+/** An object that starts to match the field selector is ADDED, and one that stops matching is DELETED. */
+async function frameOf(
+  type: EventType,
+  object: CachedObject,
+  { call, selection, format }: ConvertedWatch,
+): Promise<Buffer | undefined> {
+  const matches = selectsConverted(selection, object);
+  if (type !== 'MODIFIED' || selection.convertedFields.length === 0)
+    return matches ? format.frame(type, object) : undefined;
+  const previous = await previousOf(object, call);
+  const matched = selectsConverted(selection, previous);
+  if (matches) return format.frame(matched ? 'MODIFIED' : 'ADDED', object);
+  return matched ? format.frame('DELETED', previous) : undefined;
+}
+
+/** The state before the change, at the revision of the change. */
+function previousOf(
+  { key, revision }: CachedObject,
+  { backend, served, request }: Call,
+): Promise<CachedObject> {
+  const events = backend.cache.kind(served.kind).eventsAfter(revision - 1);
+  const previous = events?.find((event) => event.revision === revision && event.object.key === key)?.previous;
+  if (!previous) throw new ApiError('Expired', `too old resource version: ${revision}`);
+  return backend.converter.read(served.kind, previous.atRevision(revision), request.signal);
+}
+
+function cached(object: AnyObject): CachedObject {
+  const revision = Number(object.metadata.resourceVersion);
+  return new CachedObject(keyOf(object), revision, Buffer.from(JSON.stringify(object)));
+}
