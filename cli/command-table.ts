@@ -329,6 +329,10 @@ const mesosRow: CommandRow = {
       flags: '--credentials <file>',
       description: "principals and secrets that schedulers log in with, in Mesos' format",
     },
+    {
+      flags: '--trust-loopback',
+      description: 'without credentials, also serve tasks and other users on this machine',
+    },
     { flags: '--acls <file>', description: "which principals may use which roles, in Mesos' format" },
     {
       flags: '--advertise <host>',

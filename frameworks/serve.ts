@@ -9,7 +9,7 @@ import type { Logger } from '../api/meta/logger.ts';
 import { systemRandom } from '../api/meta/random.ts';
 import { decodeText } from '../api/meta/text-encoding.ts';
 import type { Client } from '../client/client.ts';
-import { admission, parseCredentials, parseListenAddress } from './http/access.ts';
+import { admission, operatorOnly, parseCredentials, parseListenAddress } from './http/access.ts';
 import { parseAcls } from './http/acls.ts';
 import { hostAndPort } from './http/address.ts';
 import { listen } from './http/server.ts';
@@ -22,6 +22,8 @@ export interface MesosFlags {
   tlsCert?: string;
   tlsKey?: string;
   credentials?: string;
+  /** Without credentials, serve every process that reaches the loopback address, including tasks and other users. */
+  trustLoopback?: boolean;
   /** Which principals may use which roles; default: each any. */
   acls?: string;
   identity?: string;
@@ -52,11 +54,17 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
       'BadRequest',
       `--listen ${options.listen}: who reaches this address could do in the cluster whatever you can; give --tls-cert, --tls-key and --credentials, or listen on 127.0.0.1`,
     );
+  if (credentials && options.trustLoopback)
+    throw new ApiError(
+      'BadRequest',
+      '--trust-loopback has no effect with --credentials: give only one of them',
+    );
   let service: MesosService | undefined;
   const server = await listen({
     host,
     port: wantedPort,
     ...(tls ? { tls } : {}),
+    ...(credentials || options.trustLoopback ? {} : { admitConnection: operatorOnly() }),
     admit: admission(credentials),
     answer: async (request) => service?.answer(request) ?? { status: 503, body: 'the master is starting' },
   });

@@ -1,10 +1,13 @@
 /**
- * What the scheduler tells about itself, over plain HTTP on an address that only its operators reach:
+ * What the scheduler tells about itself, over plain HTTP:
  *
  *   /healthz   /metrics (Prometheus)   /decisions[?task=namespace/name] (the last placements, with scores)
+ *
+ * Decisions name the tasks of all namespaces, so only the operator's processes on this machine get them.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { httpServer, listenOn, queryOf } from '../client/transport/http-server.ts';
+import { LocalCallers } from '../client/transport/local-caller.ts';
 import type { DecisionRing } from './decision-ring.ts';
 import type { CommitMetrics } from './plan-committer.ts';
 
@@ -32,7 +35,14 @@ export async function serveDebug(source: DebugSource, at: string): Promise<Debug
   server.get('/metrics', options, async (_request, reply) =>
     reply.type('text/plain; version=0.0.4').send(metricsText(source)),
   );
+  const callers = new LocalCallers();
   server.get('/decisions', async (request, reply) => {
+    const refusal = await callers.refusalOf(request.socket);
+    if (refusal !== undefined)
+      throw new ApiError(
+        'Forbidden',
+        `${refusal}. Read /decisions on the scheduler's machine as the user who runs it, or use 'gantry why'`,
+      );
     const items = source.records.list(queryOf(request).get('task') ?? undefined);
     return reply.type('application/json').send(`${JSON.stringify({ items })}\n`);
   });

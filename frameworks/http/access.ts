@@ -1,11 +1,12 @@
 /**
- * Who may speak to the master. It acts with the rights of whoever started it, so without credentials only this machine may:
- * at an address that nobody else reaches, and by that address' name, as a page that a browser here shows could use another.
+ * Who may call the master, which acts with the permissions of the user who started it. Without credentials it accepts only
+ * that user's processes on this machine, and only under a loopback host name, which keeps out web pages in their browser.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isLoopback } from '../../api/meta/ip-address.ts';
+import { LocalCallers } from '../../client/transport/local-caller.ts';
 import { type MesosRequest, Refusal } from './answer.ts';
 
 export interface ListenAddress {
@@ -41,6 +42,19 @@ export function admission(
   credentials: ReadonlyMap<string, string> | undefined,
 ): (headers: MesosRequest['headers']) => string | undefined {
   return credentials ? (headers) => loggedIn(headers, credentials) : onlyHere;
+}
+
+/** For a master without credentials. Rejects with Refusal for tasks and other users, who share the loopback address. */
+export function operatorOnly(): (socket: Socket) => Promise<void> {
+  const callers = new LocalCallers();
+  return async (socket) => {
+    const refusal = await callers.refusalOf(socket);
+    if (refusal === undefined) return;
+    throw new Refusal(
+      403,
+      `${refusal}. Without --credentials, this master serves only processes of the user who started it. Start it with --credentials, or with --trust-loopback if all users and tasks on this machine are trusted`,
+    );
+  };
 }
 
 function loggedIn(

@@ -7,7 +7,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';
 
@@ -16,6 +16,8 @@ export interface ServerOptions {
   port: number;
   /** Without it, plain HTTP. */
   tls?: { cert: Buffer; key: Buffer };
+  /** Rejects with Refusal for a connection that may ask nothing. */
+  admitConnection?: (socket: Socket) => Promise<void>;
   /** Who asks; throws Refusal when it may not. */
   admit: (headers: MesosRequest['headers']) => string | undefined;
   /** Never rejects. */
@@ -58,12 +60,16 @@ export async function listen(options: ServerOptions): Promise<MesosServer> {
 }
 
 /** Rejects when the caller goes while it still speaks. */
-async function respond(request: IncomingMessage, { admit, answer }: ServerOptions): Promise<MesosAnswer> {
+async function respond(
+  request: IncomingMessage,
+  { admitConnection, admit, answer }: ServerOptions,
+): Promise<MesosAnswer> {
   const headers = Object.fromEntries(
     Object.entries(request.headers).map(([name, value]) => [name, [value].flat().join(', ')]),
   );
   try {
     const principal = admit(headers);
+    await admitConnection?.(request.socket);
     const { pathname, searchParams: query } = new URL(request.url ?? '/', 'http://master');
     const body = await bodyOf(request);
     const { method = 'GET' } = request;

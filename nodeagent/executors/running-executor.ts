@@ -7,6 +7,7 @@ import type {
   ExecutorInfo,
   FrameworkInfo,
 } from '../../client/mesos/messages.ts';
+import { isHeldBy } from '../../client/transport/socket-owner.ts';
 import { processesIn } from '../cgroup/group-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node-facts.ts';
@@ -16,7 +17,6 @@ import { callerOf } from './executor-environment.ts';
 import { ExecutorServer } from './executor-server.ts';
 import { parsed } from './handed-task.ts';
 import { MessageBox } from './message-box.ts';
-import { isHeldBy } from './socket-owner.ts';
 
 export type ExecutorNode = Pick<NodeFacts, 'name' | 'cgroups' | 'cgroupParent'>;
 

@@ -68,6 +68,20 @@ it('launches, dies and comes back, scales, and tears down', async () => {
   await eventually('nothing is left', async () => [...(await frameworks()), ...(await tasks())].length === 0);
 });
 
+it("the master and the scheduler's decisions refuse containers and other users on their loopback address", async () => {
+  const { mesosPort, schedulerMetricsPort } = cluster.record;
+  const urls = [`http://127.0.0.1:${mesosPort}/state`, `http://127.0.0.1:${schedulerMetricsPort}/decisions`];
+  const statuses = async (command: string[], setup = ''): Promise<string> => {
+    const script = `${setup} for (const url of ${JSON.stringify(urls)}) console.log((await fetch(url)).status);`;
+    const [file = '', ...args] = [...command, process.execPath, '--input-type=module', '--eval', script];
+    return (await execa(file, args)).stdout;
+  };
+  expect(await statuses([])).toBe('200\n200');
+  // As a task on the node's network is: root, in a PID namespace of its own.
+  expect(await statuses(['unshare', '--pid', '--fork'])).toBe('403\n403');
+  expect(await statuses([], 'process.setuid(65534);')).toBe('403\n403');
+});
+
 it('finds its master again after the next gantry up', async () => {
   const { mesosPort } = cluster.record;
   await cluster.succeed('down', '--keep-data', '--name', cluster.name);

@@ -1,4 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../api/meta/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { admission, parseCredentials, parseListenAddress } from '../../../frameworks/http/access.ts';
@@ -29,6 +32,17 @@ describe('a master without credentials', () => {
     const options = { listen, client: {} as Client, logger: silentLogger, namespace: 'default' };
     await expect(serveMesos(options)).rejects.toThrow(/--tls-cert, --tls-key and --credentials/);
   });
+});
+
+it('--trust-loopback is refused together with --credentials', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'gantry-mesos-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const credentials = join(directory, 'schedulers.txt');
+  await writeFile(credentials, 'marathon s3cret');
+  const options = { listen: '127.0.0.1:0', client: {} as Client, logger: silentLogger, namespace: 'default' };
+  await expect(serveMesos({ ...options, credentials, trustLoopback: true })).rejects.toThrow(
+    /only one of them/,
+  );
 });
 
 describe('credentials', () => {

@@ -1,0 +1,73 @@
+/**
+ * Authentication for plain HTTP endpoints that are meant for a machine's operator: the Mesos master without credentials,
+ * and the scheduler's decisions. Tasks on the node's network share its loopback and may run as its root, so neither the
+ * address nor the user ID is enough.
+ *
+ * Invariant: a connection is accepted only if a process is found that holds its other end, runs as this user or as root,
+ * is in this PID namespace (no container is), and does not connect on behalf of tenants.
+ */
+import { readdir, readFile, readlink } from 'node:fs/promises';
+import { type Ends, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
+
+/** Components that open connections for users: port forwarding, proxies, probes, webhooks. */
+const relays = /(^|\/)(nodeagent|controllers|api\/server)\/main\.[jt]s$/;
+const mostRecentCallers = 8;
+
+export class LocalCallers {
+  readonly #decided = new WeakMap<Ends, Promise<string | undefined>>();
+  /** Searched first: a client that connects for every request would otherwise cost a search of all processes each time. */
+  #recentPids: number[] = [];
+
+  /** Why the caller is not the operator, or undefined if it is. Decided once per connection. */
+  refusalOf(connection: Ends): Promise<string | undefined> {
+    const decision = this.#decided.get(connection) ?? this.#decide(connection);
+    this.#decided.set(connection, decision);
+    return decision;
+  }
+
+  async #decide(connection: Ends): Promise<string | undefined> {
+    // Tasks run only on Linux, and only Linux has /proc.
+    if (process.platform !== 'linux')
+      return connection.remoteAddress === connection.localAddress
+        ? undefined
+        : 'the caller is on another machine';
+    const socket = await peerSocket(connection);
+    if (!socket) return 'the caller is on another machine or in another network namespace';
+    if (socket.uid !== 0 && socket.uid !== process.geteuid?.())
+      return `the caller runs as another user (uid ${socket.uid})`;
+    const pid = await this.#holderOf(socket);
+    if (pid === undefined) return 'the caller is a task, runs in a container, or cannot be identified';
+    const words = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => undefined);
+    return words === undefined || words.split('\0').some((word) => relays.test(word))
+      ? 'the connection was forwarded by a Gantry component'
+      : undefined;
+  }
+
+  /** Among the processes of this PID namespace. */
+  async #holderOf(socket: PeerSocket): Promise<number | undefined> {
+    const own = await pidNamespaceOf('self');
+    const search = async (pids: readonly number[]): Promise<number | undefined> => {
+      for (const pid of pids)
+        if ((await pidNamespaceOf(pid)) === own && (await holds(pid, socket))) return pid;
+      return undefined;
+    };
+    const pid =
+      own === undefined ? undefined : ((await search(this.#recentPids)) ?? (await search(await allPids())));
+    if (pid !== undefined)
+      this.#recentPids = [...new Set([pid, ...this.#recentPids])].slice(0, mostRecentCallers);
+    return pid;
+  }
+}
+
+function pidNamespaceOf(pid: number | 'self'): Promise<string | undefined> {
+  return readlink(`/proc/${pid}/ns/pid`).catch(() => undefined);
+}
+
+/** The newest first, as a caller has usually just started. */
+async function allPids(): Promise<number[]> {
+  const names = await readdir('/proc').catch(() => []);
+  return names
+    .map(Number)
+    .filter(Number.isInteger)
+    .sort((left, right) => right - left);
+}

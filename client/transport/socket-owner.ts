@@ -1,0 +1,65 @@
+/**
+ * Finds the user and the process at the other end of a TCP connection within this machine, through Linux's /proc. A
+ * loopback address alone proves nothing: every task on the node's network can connect to it.
+ */
+import { readdir, readFile, readlink } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { familyOf, rangeOfAddress } from '../../api/meta/ip-address.ts';
+
+export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
+
+export interface PeerSocket {
+  /** The user who opened it. */
+  uid: number;
+  inode: string;
+}
+
+/** How the IPv6 table writes an IPv4 address. */
+const mappedPrefix = '0000000000000000FFFF0000';
+/** The kernel writes a table in pieces, and can skip a line when sockets close between two of them. */
+const tableReads = 3;
+
+/** Undefined when the other end is closed, in another network namespace or on another machine. */
+export async function peerSocket(ends: Ends): Promise<PeerSocket | undefined> {
+  const theirs = endText(ends.remoteAddress, ends.remotePort);
+  const ours = endText(ends.localAddress, ends.localPort);
+  const prefix = ours.length > mappedPrefix.length ? '' : mappedPrefix;
+  for (let read = 0; read < tableReads; read++) {
+    const found =
+      (await socketIn('tcp', ` ${theirs} ${ours} `)) ??
+      (await socketIn('tcp6', ` ${prefix}${theirs} ${prefix}${ours} `));
+    if (found) return found;
+  }
+  return undefined;
+}
+
+/** Whether one of the processes has the other end. */
+export async function isHeldBy(pids: readonly number[], ends: Ends): Promise<boolean> {
+  const socket = await peerSocket(ends);
+  return socket !== undefined && (await Promise.all(pids.map((pid) => holds(pid, socket)))).includes(true);
+}
+
+/** False also for a process that has ended, or that this user may not inspect. */
+export async function holds(pid: number, { inode }: PeerSocket): Promise<boolean> {
+  const directory = `/proc/${pid}/fd`;
+  const names = await readdir(directory).catch(() => []);
+  const links = await Promise.all(names.map((name) => readlink(`${directory}/${name}`).catch(() => '')));
+  return links.includes(`socket:[${inode}]`);
+}
+
+async function socketIn(table: string, addresses: string): Promise<PeerSocket | undefined> {
+  const text = await readFile(`/proc/self/net/${table}`, 'latin1').catch(() => '');
+  const at = text.indexOf(addresses);
+  if (at < 0) return undefined;
+  const [, , , , , , uid, , inode = ''] = text.slice(at, text.indexOf('\n', at)).trim().split(/\s+/);
+  return { uid: Number(uid), inode };
+}
+
+/** `127.0.0.1` and 5051 as the kernel writes them: `0100007F:13BB`. Each 32 bits of the address are little-endian. */
+export function endText(address = '', port = 0): string {
+  const plain = address.replace(/^::ffff:(?=.*\.)/, '');
+  const digits = familyOf(plain) === 6 ? 32 : 8;
+  const hex = (rangeOfAddress(plain)?.base ?? 0n).toString(16).padStart(digits, '0').slice(-digits);
+  const swapped = Buffer.from(hex, 'hex').swap32().toString('hex');
+  return `${swapped}:${port.toString(16).padStart(4, '0')}`.toUpperCase();
+}
