@@ -1,6 +1,6 @@
 /**
  * The agent's own HTTPS server, for the API server and administrators. Mutual TLS: no request is looked
- * at before the caller's certificate is.
+ * at before the caller's certificate is. The API server calls on behalf of users, so it may not use /images or /release.
  *
  *   GET /healthz   GET /metrics   GET /stats/summary   GET /metrics/resource   GET /metrics/cadvisor   (usage: stats/usage-sampler.ts)
  *   GET /logs/{namespace}/{task}/{container}   (logs/log-requests.ts)
@@ -41,6 +41,7 @@ const adminGroup = 'system:masters';
 const nodeGroup = 'system:nodes';
 const minVersion = 'TLSv1.2' as const;
 const blobPrefix = '/blobs/';
+const apiServerPaths = /^\/(healthz|metrics|stats|logs|messages)([/?]|$)/;
 
 export class AgentServer {
   readonly #options: AgentServerOptions;
@@ -101,7 +102,10 @@ export class AgentServer {
 
 function admit(request: IncomingMessage): void {
   const socket = request.socket as TLSSocket;
-  if (!isTrusted(socket) && !(isNode(socket) && isForNodes(request))) throw untrusted();
+  if (isInGroup(socket, adminGroup) || (isInGroup(socket, nodeGroup) && isForNodes(request))) return;
+  if (!isApiServer(socket)) throw untrusted();
+  if (!apiServerPaths.test(request.url ?? ''))
+    throw new ApiError('Forbidden', "only administrators may use a node's images and releases");
 }
 
 function upgrade(streams: StreamServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -114,14 +118,16 @@ function untrusted(): ApiError {
 }
 
 function isTrusted(socket: TLSSocket): boolean {
-  const { subject } = socket.getPeerCertificate();
-  const groups: string[] = [subject?.O ?? []].flat();
-  return socket.authorized && (subject?.CN === apiServerName || groups.includes(adminGroup));
+  return isApiServer(socket) || isInGroup(socket, adminGroup);
 }
 
-function isNode(socket: TLSSocket): boolean {
+function isApiServer(socket: TLSSocket): boolean {
+  return socket.authorized && socket.getPeerCertificate().subject?.CN === apiServerName;
+}
+
+function isInGroup(socket: TLSSocket, group: string): boolean {
   const { subject } = socket.getPeerCertificate();
-  return socket.authorized && [subject?.O ?? []].flat().includes(nodeGroup);
+  return socket.authorized && [subject?.O ?? []].flat().includes(group);
 }
 
 function isForNodes({ method, url = '' }: IncomingMessage): boolean {

@@ -99,6 +99,13 @@ describe("the agent's server", () => {
     expect((await call('/healthz', 'node')).status).toBe(403);
   });
 
+  it('gives images only to administrators: the API server calls on behalf of users', async () => {
+    expect((await call('/images', 'admin')).status).toBe(200);
+    for (const path of ['/images', '/%69mages', '/images/archive?reference=private', '/release'])
+      expect((await call(path, 'apiserver')).status).toBe(403);
+    expect((await call('/logs/../images', 'apiserver')).status).toBe(404);
+  });
+
   const blob = `/blobs/sha256:${'a'.repeat(64)}`;
 
   it('gives a node blobs by their digest', async () => {
@@ -133,6 +140,13 @@ describe("the agent's server", () => {
   it.each([
     ['a task that is not here', '/logs/default/gone/main', 404, /not on this node/],
     ['an earlier task of that name', '/logs/default/web-0-0/main?uid=other', 404, /not on this node/],
+    [
+      "a task's uid under another namespace",
+      `/logs/shop/web-0-0/main?uid=${testUid}`,
+      404,
+      /not on this node/,
+    ],
+    ["a task's uid under another name", `/logs/default/db-0-0/main?uid=${testUid}`, 404, /not on this node/],
     ['a container it does not have', '/logs/default/web-0-0/side', 404, /no container side/],
     ['a path that climbs', '/logs/default/web-0-0/..%2F..%2Fetc', 404, /no container/],
     ['a number that is none', '/logs/default/web-0-0/main?tailLines=-1', 400, /tailLines/],
@@ -149,7 +163,7 @@ describe("the agent's server", () => {
       400,
       /tailLines/,
     ],
-    ['no path of ours', '/exec', 404, /no such path/],
+    ['no path of ours', '/stats/exec', 404, /no such path/],
     ['a broken escape', '/logs/%E0%A4%A/x/y', 400, /path/],
   ])('answers %s with a Status', async (_case, path, status, message) => {
     const answer = await call(path);
