@@ -245,7 +245,9 @@ export class EventRecorder {
   #entryOf(object: KubeObject, { message, ...said }: Happening): Entry {
     const { type, reason } = said;
     const text = shortened(message);
-    const group = [this.#component, ...identityOf(object), type, reason].join('\0');
+    // Each node has events of its own: it may not change those of another.
+    const source = this.#host ? [this.#component, this.#host] : [this.#component];
+    const group = [...source, ...identityOf(object), type, reason].join('\0');
     const areMany = this.#similar.areMany(group, text);
     const id = areMany ? group : `${group}\0${text}`;
     const entry = this.#entries.get(id) ?? this.#newEntry(object, { ...said, message: text }, id);

@@ -1,11 +1,12 @@
 /**
  * What a node agent may touch, once the object is known: its own Node and Lease, tasks bound to it, the
- * ConfigMaps and Secrets these refer to, and events. A stolen node credential is worth that node's tasks and nothing more (NodeRestriction of
+ * ConfigMaps and Secrets these refer to, and its own events. A stolen node credential is worth that node's tasks and nothing more (NodeRestriction of
  * Kubernetes).
  */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyKind } from '../../kinds/define-kind.ts';
+import type { Event } from '../../kinds/event.ts';
 import { kubernetesSigners, nodeUserPrefix } from '../../kinds/foreign/signers.ts';
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
@@ -76,10 +77,18 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
     case 'certificates.k8s.io/certificatesigningrequests':
       return signingRefusal(node, change);
     case '/events':
-      return eventVerbs.includes(change.verb) ? undefined : 'a node may only record events';
+      return eventRefusal(node, change);
     default:
       return `a node may not touch ${kind.plural}`;
   }
+}
+
+/** A recorder reads and changes only the events that it created, to raise their count. */
+function eventRefusal(node: string, { verb, old }: Change): string | undefined {
+  if (!eventVerbs.includes(verb)) return 'a node may only record events';
+  return !old || (old as unknown as Event).source?.host === node
+    ? undefined
+    : 'a node may only read and change events whose source.host is its own name';
 }
 
 function taskRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {

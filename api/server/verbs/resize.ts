@@ -40,7 +40,7 @@ import type { AllocatedSpace } from '../writes/object-store.ts';
 import { unitRoom } from '../writes/unit-room.ts';
 import { jsonBody } from './body.ts';
 import { readObject } from './get.ts';
-import { checkNames } from './update.ts';
+import { checkNames, requireVisibleToNode } from './update.ts';
 
 type Proposal = (stored: AnyObject) => AnyObject;
 
@@ -85,6 +85,7 @@ function decideResize(
 ): { object: AnyObject; allocation: Allocation } {
   const { kind } = call.served;
   const old = current.parse();
+  requireVisibleToNode(call, old);
   const proposed = propose(structuredClone(old));
   checkNames(call, proposed);
   call.warnings = checkFields(call.served, proposed, writeParameters(call.query).fieldValidation);

@@ -5,12 +5,13 @@
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
+import { nodeRefusal } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { objectAnswer } from '../answers/answer.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
-import { type Call, keyOfCall } from '../call.ts';
+import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { decodeJson } from '../http/decode-body.ts';
 import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
@@ -105,7 +106,15 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
   );
 }
 
-function proposedOf({ served }: Call, old: AnyObject, propose: Proposal): AnyObject {
+/** Must come before a patch is applied: the errors of a patch reveal the object's content. Throws ApiError Forbidden. */
+export function requireVisibleToNode(call: Call, old: AnyObject): void {
+  const refusal = nodeRefusal(call.user, call.served.kind, { verb: 'get', old });
+  if (refusal) throw forbiddenToNode(call, refusal);
+}
+
+function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
+  const { served } = call;
+  requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;
   checkPreconditions(served.kind, old, { uid, resourceVersion });
