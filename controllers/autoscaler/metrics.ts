@@ -156,7 +156,7 @@ class Answers {
   }
 
   async #customOfPods(metric: MetricIdentifier): Promise<PodValues> {
-    const { items } = await this.#custom(`${this.#namespace}/pods/*/${metric.name}`, {
+    const { items } = await this.#custom(`pods/*/${segment(metric.name)}`, {
       labelSelector: this.#selector,
       ...selecting(metric),
     });
@@ -172,9 +172,8 @@ class Answers {
     const { name } = describedObject;
     const isNamespace = group === names.Namespace.group && plural === names.Namespace.plural;
     const { items } = await this.#custom(
-      isNamespace
-        ? `${name}/metrics/${metric.name}`
-        : `${this.#namespace}/${resource}/${name}/${metric.name}`,
+      // As in Kubernetes, a Namespace means the autoscaler's own, whatever name it gives.
+      `${isNamespace ? 'metrics' : `${resource}/${segment(name)}`}/${segment(metric.name)}`,
       selecting(metric, 'metricLabelSelector'),
     );
     return this.#byTotal(items, target, `${describedObject.kind} metric ${metric.name}`);
@@ -182,7 +181,7 @@ class Answers {
 
   async ofExternal(metric: MetricIdentifier, target: MetricTarget): Promise<Found> {
     const query = new URLSearchParams(selecting(metric, 'labelSelector'));
-    const path = `external.metrics.k8s.io/v1beta1/namespaces/${this.#namespace}/${metric.name}?${query}`;
+    const path = `external.metrics.k8s.io/v1beta1/namespaces/${this.#namespace}/${segment(metric.name)}?${query}`;
     const { items } = await this.#served('external', () => this.#get(path));
     return this.#byTotal(
       items,
@@ -227,10 +226,10 @@ class Answers {
     return { replicas, what, current: { value: quantityOf(total) } };
   }
 
-  /** `path` begins with a namespace. Its newer version has the same answers in other words; adapters have one of them, or both. */
+  /** `path` is below the autoscaler's namespace. The API's newer version has the same answers in other words; adapters have one of them, or both. */
   async #custom(path: string, query: Record<string, string>): Promise<MetricValues> {
     const at = (version: string): string =>
-      `custom.metrics.k8s.io/${version}/namespaces/${path}?${new URLSearchParams(query)}`;
+      `custom.metrics.k8s.io/${version}/namespaces/${this.#namespace}/${path}?${new URLSearchParams(query)}`;
     return this.#served('custom', async () => {
       try {
         return await this.#get(at('v1beta2'));
@@ -330,4 +329,9 @@ const mostShown = 1e15;
 function quantityOf(given: number): string {
   const amount = Math.min(given, mostShown);
   return formatQuantity({ nano: BigInt(Math.floor(amount * 1000)) * 1_000_000n, family: 'decimal' });
+}
+
+/** A name that a user wrote, as one segment of a path that the controller requests with its own permissions. */
+function segment(name: string): string {
+  return name.replace(/[/?#%]/g, encodeURIComponent);
 }

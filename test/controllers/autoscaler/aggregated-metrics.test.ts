@@ -17,6 +17,7 @@ import { ControlPlane } from '../control-plane.ts';
 const values: Record<string, object[]> = {
   '/apis/custom.metrics.k8s.io/v1beta1/namespaces/default/services/front/requests': [{ value: '70' }],
   '/apis/custom.metrics.k8s.io/v1beta1/namespaces/default/metrics/requests': [{ value: '30' }],
+  '/apis/custom.metrics.k8s.io/v1beta1/namespaces/other/metrics/requests': [{ value: '9000' }],
   '/apis/custom.metrics.k8s.io/v1beta1/namespaces/default/pods/*/requests?labelSelector=app%3Dshop&metricLabelSelector=verb%3DGET':
     [
       { describedObject: { name: 'shop-0-0' }, value: '15' },
@@ -111,6 +112,19 @@ it.each<[string, MetricSpec, number, object]>([
     {
       type: 'Object',
       object: { metric, describedObject: inNamespace, target: { type: 'AverageValue', averageValue: '10' } },
+    },
+    3,
+    { object: { current: { averageValue: '15' } } },
+  ],
+  [
+    'its own namespace, when it names another,',
+    {
+      type: 'Object',
+      object: {
+        metric,
+        describedObject: { ...inNamespace, name: 'other' },
+        target: { type: 'AverageValue', averageValue: '10' },
+      },
     },
     3,
     { object: { current: { averageValue: '15' } } },
