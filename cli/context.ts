@@ -8,7 +8,7 @@ import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import type { CommandContext, LocalCluster } from './command.ts';
 import { clusterNames } from './local-cluster-name.ts';
 import { UsageError } from './output/failure.ts';
-import { coloured, type Output, printable } from './output/output.ts';
+import { coloured, type Output, printable, styled } from './output/output.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import type { Terminal } from './tasks/terminal.ts';
 import { clientVersion } from './version.ts';
@@ -109,7 +109,7 @@ function contextOf({ context, name }: GlobalOptions, env: World['env']): string 
 }
 
 function warn(io: Output, text: string): void {
-  io.err(`${coloured('Warning:', 'yellow', io)} ${printable(text, io)}\n`);
+  styled(io).err(`${coloured('Warning:', 'yellow', io)} ${printable(text, { isTerminal: true })}\n`);
 }
 
 /** One cache per server. */

@@ -2,16 +2,19 @@
  * Where a command's words go: standard output for results, standard error for everything else.
  * Commands write through this and nothing else, so tests read what a user would.
  *
- * Invariant: on a terminal no control character of an object's text reaches the screen unescaped.
+ * Invariant: on a terminal no control character of an object's text reaches the screen unescaped. `out` and `err` of
+ * the process escape everything; only `styled` lets escape sequences through.
  *
  * This room: what commands print, and in which form.
  */
 
 export interface Output {
-  /** Writes to standard output as it is; no line feed is added. */
+  /** Writes to standard output; no line feed is added. */
   out(text: string): void;
-  /** Writes to standard error as it is; no line feed is added. */
+  /** Writes to standard error; no line feed is added. */
   err(text: string): void;
+  /** The same without escaping; use `styled()`. Absent where `out` and `err` escape nothing. */
+  readonly unescaped?: Pick<Output, 'out' | 'err'>;
   /** Whether standard output is a terminal a person looks at. */
   readonly isTerminal: boolean;
   /** Whether colours are wanted: a terminal, and no NO_COLOR. */
@@ -30,13 +33,25 @@ export function processOutput(
   env: Readonly<Record<string, string | undefined>>,
 ): Output {
   const isTerminal = streams.stdout.isTTY === true;
+  const unescaped = {
+    out: (text: string) => void streams.stdout.write(text),
+    err: (text: string) => void streams.stderr.write(text),
+  };
   return {
-    out: (text) => void streams.stdout.write(text),
-    err: (text) => void streams.stderr.write(text),
+    out: (text) => unescaped.out(printable(text, { isTerminal })),
+    err: (text) => unescaped.err(printable(text, { isTerminal: streams.stderr.isTTY === true })),
+    unescaped,
     isTerminal,
     progressIsTerminal: streams.stderr.isTTY === true && env['TERM'] !== 'dumb',
     colours: isTerminal && !env['NO_COLOR'] && env['TERM'] !== 'dumb',
   };
+}
+
+/** For text with Gantry's own colours or cursor movements. The caller passes all other text in it through `printable`. */
+export function styled<Stream extends 'out' | 'err'>(
+  io: Pick<Output, Stream | 'unescaped'>,
+): Pick<Output, Stream> {
+  return (io.unescaped as Output | undefined) ?? io;
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point

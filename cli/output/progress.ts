@@ -3,7 +3,7 @@
  * to date, and in a log a line now and then. On standard error; results are not mixed with it.
  */
 import { type Clock, sleep } from '../../api/meta/clock.ts';
-import { type Output, printable } from './output.ts';
+import { type Output, printable, styled } from './output.ts';
 
 const quietMs = 2000;
 const redrawMs = 500;
@@ -11,7 +11,7 @@ const redrawMs = 500;
 const logMs = 10_000;
 const clearLine = '\r\u001b[K';
 
-type ProgressOutput = Pick<Output, 'err' | 'progressIsTerminal'>;
+type ProgressOutput = Pick<Output, 'err' | 'unescaped' | 'progressIsTerminal'>;
 
 /** Does `work`. `describe` says how far it is, whenever it is asked. */
 export async function withProgress<T>(
@@ -39,9 +39,9 @@ async function tell(
   await sleep(clock, quietMs, signal);
   while (!signal.aborted) {
     const text = printable(describe(), { isTerminal: true });
-    if (text !== told) io.err(isLive ? `${clearLine}${text}` : `${text}\n`);
+    if (text !== told) styled<'err'>(io).err(isLive ? `${clearLine}${text}` : `${text}\n`);
     told = text;
     await sleep(clock, isLive ? redrawMs : logMs, signal);
   }
-  if (isLive && told !== '') io.err(clearLine);
+  if (isLive && told !== '') styled<'err'>(io).err(clearLine);
 }

@@ -4,7 +4,7 @@ import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
-import { type Colour, coloured, type Output, printableLog } from '../output/output.ts';
+import { type Colour, coloured, type Output, printableLog, styled } from '../output/output.ts';
 import type { Session } from '../session.ts';
 import { hasStarted, type LogQuery, type LogSource, logLines, wasPassedOver } from './task-logs.ts';
 
@@ -66,7 +66,7 @@ export class LinePrinter {
     const several = task.spec.containers.length > 1;
     const name = several ? `${task.metadata.name}/${container}` : task.metadata.name;
     const prefix = this.#withPrefix ? `${this.#prefixOf(name)} ` : '';
-    this.#io.out(`${prefix}${printableLog(line, this.#io)}\n`);
+    styled(this.#io).out(`${prefix}${printableLog(line, this.#io)}\n`);
   }
 
   #prefixOf(name: string): string {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { humanDuration } from '../../api/kinds/human-duration.ts';
 import { age, parseDuration } from '../../cli/output/age.ts';
 import { UsageError } from '../../cli/output/failure.ts';
-import { printable, printableLog } from '../../cli/output/output.ts';
+import { printable, printableLog, processOutput, styled } from '../../cli/output/output.ts';
 import { parseOutputFormat } from '../../cli/output/output-format.ts';
 import { sortRows } from '../../cli/output/row-order.ts';
 import { formatTable, TableWriter } from '../../cli/output/table.ts';
@@ -139,6 +139,39 @@ describe('tables', () => {
   it('control characters are made visible on a terminal, and left alone in a pipe', () => {
     expect(printable('a\u001b[31mb\u202e\n', { isTerminal: true })).toBe('a\\u001b[31mb\\u202e\n');
     expect(printable('a\u001b[31mb', { isTerminal: false })).toBe('a\u001b[31mb');
+  });
+});
+
+describe('the output of the process', () => {
+  function written(isTTY: { stdout: boolean; stderr: boolean }) {
+    const texts = { stdout: '', stderr: '' };
+    const stream = (name: keyof typeof texts) => ({
+      isTTY: isTTY[name],
+      write: (text: string) => (texts[name] += text),
+    });
+    return { texts, io: processOutput({ stdout: stream('stdout'), stderr: stream('stderr') }, {}) };
+  }
+
+  it.each([
+    [
+      { stdout: true, stderr: false },
+      { stdout: '/no\\u001b[31mEXE', stderr: '/no\u001b[31mEXE' },
+    ],
+    [
+      { stdout: false, stderr: true },
+      { stdout: '/no\u001b[31mEXE', stderr: '/no\\u001b[31mEXE' },
+    ],
+  ])('escapes what any command writes to a terminal: %j', (isTTY, expected) => {
+    const { io, texts } = written(isTTY);
+    io.out('/no\u001b[31mEXE');
+    io.err('/no\u001b[31mEXE');
+    expect(texts).toEqual(expected);
+  });
+
+  it("keeps Gantry's own colours", () => {
+    const { io, texts } = written({ stdout: true, stderr: true });
+    styled(io).out('\u001b[36m[web]\u001b[0m');
+    expect(texts.stdout).toBe('\u001b[36m[web]\u001b[0m');
   });
 });
 
