@@ -16,7 +16,7 @@
  * reboot, which is under `runDirectory`.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
 import { dnsLabelError } from '../api/meta/names.ts';
@@ -145,6 +145,8 @@ export async function createHome(home: ClusterHome): Promise<void> {
   for (const directory of [home.pki, home.kubeconfigs])
     await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const directory of [home.logs, home.images]) await mkdir(directory, { recursive: true });
+  // Logs name the objects of all namespaces. Earlier versions left the directory readable by all.
+  await chmod(home.logs, 0o700);
 }
 
 /** Undefined when there is no such file. */

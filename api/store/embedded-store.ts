@@ -4,6 +4,7 @@
  * Opening reads the whole log once and rebuilds the index (measured: 425,000 revisions in 1.4 s). One
  * process at a time has the directory; LevelDB's LOCK file sees to that (not on network file systems).
  */
+import { chmod } from 'node:fs/promises';
 import { ClassicLevel } from 'classic-level';
 import { ApiError } from '../meta/api-error.ts';
 import { KeyIndex } from './key-index.ts';
@@ -43,6 +44,7 @@ export async function openEmbeddedStore(directory: string, options: EmbeddedOpti
     throw openingError(directory, error);
   }
   try {
+    await makePrivate(directory, options);
     await assertFormat(database, directory);
     const recovered = await recover(database);
     const { reserveBytes = defaultReserveBytes, onBroken = () => {} } = options;
@@ -67,6 +69,16 @@ class EmbeddedStore extends MvccStore {
     await this.#compaction?.stop();
     await super.close();
   }
+}
+
+/** LevelDB creates its files readable by all, and they hold every namespace's objects. */
+async function makePrivate(directory: string, { logger }: EmbeddedOptions): Promise<void> {
+  await chmod(directory, 0o700).catch((error: unknown) =>
+    logger.warn(
+      { err: error, directory },
+      'cannot set mode 0700 on the store; other users may be able to read it',
+    ),
+  );
 }
 
 async function assertFormat(database: Database, directory: string): Promise<void> {

@@ -1,4 +1,5 @@
 /** The processes of this machine, kept running as machine.json says, until they are ended; containers run on. */
+import { chmod } from 'node:fs/promises';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Logger } from '../../api/meta/logger.ts';
 import { Loop } from '../../api/meta/loop.ts';
@@ -71,6 +72,10 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   };
   return {
     start: async () => {
+      // Here, because an upgrade comes here too: logs name the objects of all namespaces.
+      await chmod(home.logs, 0o700).catch((error: unknown) =>
+        logger.warn({ err: error, directory: home.logs }, 'cannot set mode 0700 on the log directory'),
+      );
       renewals.start();
       await refuseServices();
       await supervisor.start(await parts());

@@ -1,7 +1,19 @@
-import { appendFileSync, closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { clusterHome, createHome } from '../../cluster/cluster-home.ts';
 import { boundLog } from '../../cluster/component-logs.ts';
 
 let directory: string;
@@ -30,4 +42,12 @@ test('a log within its bounds, or none at all, is left alone', async () => {
   appendFileSync(file, 'short\n');
   await boundLog(file, 500);
   expect(readFileSync(file, 'utf8')).toBe('short\n');
+});
+
+test('other users cannot read the logs of a local cluster, even if an earlier version let them', async () => {
+  const home = clusterHome('test', { home: directory, gantryHome: directory, isRoot: false });
+  mkdirSync(home.logs, { recursive: true });
+  chmodSync(home.logs, 0o755);
+  await createHome(home);
+  expect(statSync(home.logs).mode & 0o777).toBe(0o700);
 });

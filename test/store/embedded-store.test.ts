@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -38,6 +38,12 @@ describe('the embedded store', () => {
     },
     { durable: true },
   );
+
+  test('other users cannot read its directory, even if an earlier version let them', async () => {
+    await chmod(directory, 0o755);
+    await (await open()).close();
+    expect((await stat(directory)).mode & 0o777).toBe(0o700);
+  });
 
   test('a second opener is refused and says why', async () => {
     const store = await open();
