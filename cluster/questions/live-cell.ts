@@ -13,11 +13,13 @@ import {
   PersistentVolumeClaim,
   PodDisruptionBudget,
   PriorityClass,
+  type Resource,
   StorageClass,
   Task,
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Output } from '../../cli/output/output.ts';
 import type { Client } from '../../client/client.ts';
 import type { CellClaims } from '../../scheduler/cell-objects.ts';
@@ -59,6 +61,21 @@ export async function readLiveCell(client: Client): Promise<LiveCell> {
     claims,
     priorityClasses: classes.items,
   };
+}
+
+/** What a user with permissions in only these namespaces can read: no nodes, and nothing else that is cluster-scoped. */
+export async function readNamespaces(client: Client, namespaces: readonly string[]): Promise<LiveCell> {
+  const listIn = async <T extends KubeObject>(resource: Resource<T>): Promise<T[]> => {
+    const lists = await Promise.all(namespaces.map((namespace) => client.list(resource, { namespace })));
+    return lists.flatMap(({ items }) => items);
+  };
+  const [tasks, jobs, own] = await Promise.all([
+    listIn(Task),
+    listIn(Job),
+    Promise.all(namespaces.map((name) => client.get(Namespace, { name }))),
+  ]);
+  const claims = { claims: [], volumes: [], classes: [] };
+  return { nodes: [], tasks, namespaces: own, jobs, podBudgets: [], claims, priorityClasses: [] };
 }
 
 /** Undefined for those who may not read all of it; says so on `output`. */

@@ -3,7 +3,7 @@
  * nothing is stored), the scheduler's core places the tasks on a fork of the cell as it would then be.
  *
  * Of a cron job one run is planned, of a workflow the steps that wait for no other, of Kubernetes' workloads the jobs that
- * would keep them.
+ * would keep them. A user who may not read the whole cluster gets the validation and the number of tasks, without placement.
  */
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
@@ -31,6 +31,7 @@ import {
   Workflow,
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../api/meta/clock.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Applied } from '../../cli/manifests/apply-objects.ts';
@@ -42,10 +43,16 @@ import { jobNameOf } from '../../controllers/workflow/decide.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { DryRuns } from './dry-runs.ts';
-import { type LiveCell, profileOfScheduler, readLiveCell, waitingTasks } from './live-cell.ts';
+import {
+  type LiveCell,
+  profileOfScheduler,
+  readLiveCell,
+  readNamespaces,
+  waitingTasks,
+} from './live-cell.ts';
 import { plannedAsData, planTable, troubles } from './plan-view.ts';
 import { claimsToCome } from './planned-claims.ts';
-import { changesOfJobs, replaced, type TaskChange } from './planned-jobs.ts';
+import { changesOfJobs, changesWithoutCluster, replaced, type TaskChange } from './planned-jobs.ts';
 import { jobsOfWorkloads } from './workload-jobs.ts';
 
 export interface PlanOptions extends ProfileFlags {
@@ -86,7 +93,12 @@ const workloadKinds: readonly Resource<KubeObject>[] = [
 /** Gives exit code 2 when a task of the manifest would stay pending, or wait in its queue. */
 export async function plan(options: PlanOptions, output: Output): Promise<number> {
   const { client, wanted, json } = options;
-  const live = await readLiveCell(client);
+  const whole = await readLiveCell(client).catch((error: unknown) => {
+    if (hasReason(error, 'Forbidden')) return undefined;
+    throw error;
+  });
+  const namespaces = new Set(wanted.flatMap(({ object }) => object.metadata.namespace ?? []));
+  const live = whole ?? (await readNamespaces(client, [...namespaces]));
   const dryRuns = new DryRuns(client, wanted, live);
   const manifest = new Planned();
   for (const one of wanted)
@@ -101,6 +113,10 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
       live,
     )),
   ];
+  if (!whole) {
+    const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
+    return printWithoutPlacement([...manifest.singleTasks(), ...ofJobs], { json, output });
+  }
   const changes = [
     ...manifest.singleTasks(),
     ...(await changesOfJobs(client, dryRuns, { ...live, jobs, queues: manifest.of(Queue) })),
@@ -125,6 +141,25 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
   };
   output.out(json ? asJson(ours, others) : planText(ours, others));
   return others.queued > 0 || ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
+}
+
+function printWithoutPlacement(
+  changes: readonly TaskChange[],
+  { json, output }: { json: boolean; output: Output },
+): number {
+  output.err(
+    'warning: placement, queue limits and PerNode jobs were not planned: that needs permission to list nodes and the tasks of all namespaces\n',
+  );
+  const created = changes.flatMap((change) => change.created);
+  const kept = changes.reduce((sum, change) => sum + change.kept, 0);
+  const ended = changes.flatMap((change) => change.ended).length;
+  const tasks = created.map((task) => ({ task: keyOf(task) }));
+  output.out(
+    json
+      ? `${JSON.stringify({ placementPlanned: false, tasks, kept, ended }, null, 4)}\n`
+      : `the manifest is valid; tasks: ${created.length} would be created, ${kept} stay as they are, ${ended} would end\n`,
+  );
+  return 0;
 }
 
 function isKindOf({ kind, apiVersion }: KubeObject): (resource: Resource<KubeObject>) => boolean {

@@ -54,6 +54,17 @@ export async function changesOfJobs(
   return changes;
 }
 
+/** The same for a user who cannot read nodes and queues: queues are assumed to admit every task, and PerNode jobs are left out. */
+export async function changesWithoutCluster(
+  dryRuns: DryRuns,
+  { jobs, tasks }: Pick<PlannedJobs, 'jobs' | 'tasks'>,
+): Promise<TaskChange[]> {
+  const changes: TaskChange[] = [];
+  for (const job of jobs.filter(({ spec }) => spec.type !== 'PerNode'))
+    changes.push(await changeOfJob(dryRuns, job, { tasks, nodes: [], admitted: Number.POSITIVE_INFINITY }));
+  return changes;
+}
+
 /** What queues would let these jobs have, beside those that are there. By key. */
 async function admittedTasks(
   client: Client,

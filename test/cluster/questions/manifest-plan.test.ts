@@ -220,3 +220,36 @@ spec:
     ['default/db-1', null],
   ]);
 });
+
+test('a user with edit in one namespace gets validation and task counts, and a warning about placement', async () => {
+  const user = { name: 'editor', groups: ['system:authenticated'] };
+  await line.gantry('apply -f -', {
+    stdin: `
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: editor}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: edit}
+subjects: [{kind: User, name: editor}]
+`,
+  });
+  const job = (spec: string) => `
+apiVersion: gantry.dev/v1
+kind: Job
+metadata: {name: web}
+spec: {type: Service, ${spec}, template: {spec: {containers: ${containers}}}}
+`;
+  expect(await line.gantry('plan -f -', { user, stdin: job('replicas: 2') })).toEqual({
+    code: 0,
+    out: 'the manifest is valid; tasks: 2 would be created, 0 stay as they are, 0 would end\n',
+    err: expect.stringMatching(/^warning: placement.* needs permission to list nodes/),
+  });
+  const { out } = await line.gantry('plan -o json -f -', { user, stdin: job('replicas: 1') });
+  expect(JSON.parse(out)).toEqual({
+    placementPlanned: false,
+    tasks: [{ task: 'default/web-0-0' }],
+    kept: 0,
+    ended: 0,
+  });
+  const misspelt = await line.gantry('plan -f -', { user, stdin: job('replica: 2') });
+  expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('replica') });
+});
