@@ -6,14 +6,14 @@
  * An error thrown by any step is turned into a v1.Status here and nowhere else.
  */
 import type { APIService } from '../kinds/custom/api-service.ts';
-import { nodeLeaseNamespace, systemNamespace } from '../kinds/names.ts';
 import { ApiError, hasReason } from '../meta/api-error.ts';
 import { durationMsOf, flagOf } from '../meta/query-values.ts';
-import type { AuditLog, AuditNotes, AuditRecord } from './access/audit.ts';
+import type { Auditor, RequestFacts } from './access/auditor.ts';
 import type { Authenticator } from './access/authenticate.ts';
 import { loginPath, requireAuthorized, type Verb } from './access/authorize.ts';
 import { actingUser } from './access/impersonate.ts';
 import { type TokenIssuers, withIssued } from './access/issuers/token-issuers.ts';
+import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { answerReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
 import { passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
 import { isDashboardPath, passToDashboard } from './aggregation/pass-to-dashboard.ts';
@@ -26,21 +26,15 @@ import type { Backend } from './call.ts';
 import type { ApiDocuments } from './documents/api-documents.ts';
 import { type HealthCheck, healthAnswer, isHealthPath } from './health.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
-import type { InFlightLimits, Lane } from './http/overload.ts';
 import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
-import {
-  parseRequestPath,
-  type RequestPath,
-  type ResourcePath,
-  watchedCollection,
-} from './http/request-path.ts';
+import { parseRequestPath, type ResourcePath, watchedCollection } from './http/request-path.ts';
 import { answerJournal, journalPath } from './journal/answer-journal.ts';
 import { answerMeasurements, measurementsPath } from './journal/answer-measurements.ts';
 import type { RequestLabels } from './metrics.ts';
 import { type Handler, type RouteOptions, route } from './route.ts';
 import { stateMetrics, statePath } from './state-metrics/answer-state.ts';
-import { nodeNameOf, type User } from './user.ts';
+import type { User } from './user.ts';
 import { jsonBody } from './verbs/body.ts';
 
 export interface Pipeline {
@@ -49,9 +43,9 @@ export interface Pipeline {
   /** Absent where there are none outside the cluster. */
   issuers: TokenIssuers | undefined;
   documents: ApiDocuments;
-  limits: Pick<InFlightLimits, 'run'>;
+  limits: Pick<RequestLimits, 'run' | 'runDashboard'>;
   healthChecks: readonly HealthCheck[];
-  audit: AuditLog | undefined;
+  auditor: Auditor | undefined;
   dashboardSocket: string | undefined;
   version: object;
 }
@@ -59,84 +53,111 @@ export interface Pipeline {
 /** Time limit of all requests but watches and streams, unless they ask for less. After it, a write may or may not have happened. */
 const longestMs = 60_000;
 
-/** What is known about a request so far, for metrics and audit. */
-interface Progress {
-  verb: string;
-  path?: RequestPath;
-  user?: User;
-  /** Who really asks, when it acts as `user`. */
-  impersonator?: string;
-  notes: AuditNotes;
-}
-
 export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Promise<ApiResponse> {
   const { clock, logger } = pipeline.backend;
-  const startMs = clock.monotonicMs();
-  const notes = { dryRun: false, annotations: {} };
-  const progress: Progress = { verb: request.method.toLowerCase(), notes };
+  const { rawPath, query } = splitUrl(request.url);
+  const facts: RequestFacts = {
+    request,
+    startMs: clock.monotonicMs(),
+    verb: request.method.toLowerCase(),
+    path: { type: 'other', path: rawPath },
+    query,
+    caller: request.user,
+    user: request.user,
+    notes: { dryRun: false, annotations: {} },
+  };
   let response: ApiResponse;
+  let text: ApiResponse | undefined;
   let failure: unknown;
   try {
-    response = await answer(pipeline, request, progress);
-    if (asksForText(request)) response = await inTextForm(response, request);
+    response = await answer(pipeline, facts, rawPath);
+    if (asksForText(request)) text = await inTextForm(response, request);
   } catch (error) {
     const problem = hasReason(error, 'Unauthorized') && request.certificateProblem?.();
     failure = problem ? new ApiError('Unauthorized', `Unauthorized: ${problem}`) : error;
     response = statusAnswer(failure, logger);
-    if (asksForText(request)) response = await inTextForm(response, request);
+    if (asksForText(request)) text = await inTextForm(response, request);
   }
-  observe(pipeline, request, { progress, response, failure, durationMs: clock.monotonicMs() - startMs });
-  return response;
+  count(pipeline.backend, facts, response.status);
+  pipeline.auditor?.answered(facts, response, failure);
+  return text ?? response;
 }
 
-async function answer(pipeline: Pipeline, request: ApiRequest, progress: Progress): Promise<ApiResponse> {
-  const { rawPath, query } = splitUrl(request.url);
-  if (isDashboardPath(rawPath)) return passToDashboard(request, pipeline.dashboardSocket);
+/** Fills in `facts` step by step, so that metrics and audit know as much as possible about a request that fails. */
+async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
+  const { request, query } = facts;
+  const { backend, limits, auditor } = pipeline;
+  if (!rawPath.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
+  if (isDashboardPath(rawPath)) {
+    auditor?.received(facts);
+    return limits.runDashboard(request, () => passToDashboard(request, pipeline.dashboardSocket));
+  }
   const asked = parseRequestPath(rawPath);
   const path = asked.type === 'resource' && asked.isWatch ? watchedCollection(asked, query) : asked;
-  progress.path = path;
+  const verb = path.type === 'resource' ? verbOf(request.method, path, query) : undefined;
+  facts.path = path;
+  if (verb) facts.verb = verb;
   if (path.type === 'other' && isHealthPath(path.path)) {
+    auditor?.received(facts);
     if (request.method !== 'GET' && request.method !== 'HEAD') throw methodNotAllowed(request.method);
     const isKnown = request.user !== undefined || request.certificate !== undefined;
     return healthAnswer(pipeline.healthChecks, path.path, { verbose: query.has('verbose'), isKnown });
   }
-  if (pipeline.backend.cache.isRestoring) throw beingRestored();
+  if (backend.cache.isRestoring) throw beingRestored();
   const caller = request.user ?? (await issuedUser(pipeline, request)) ?? authenticate(pipeline, request);
-  const user = request.user ?? actingUser(caller, request.headers, pipeline.backend.grants);
-  progress.user = user;
-  if (user !== caller) progress.impersonator = caller.name;
-  const remote = remoteServiceOf(pipeline.backend, path, (...own) => pipeline.documents.isOwn(...own));
-  if (remote) return answerElsewhere(pipeline, request, { path, query, user, remote, progress });
-  if (path.type === 'other' && isBackupPath(path.path))
-    return answerBackup(pipeline.backend, { request, path: path.path, query, user });
-  if (path.type === 'other' && isSecretKeysPath(path.path))
-    return answerSecretKeys(pipeline.backend, { request, path: path.path, user });
-  if (path.type === 'other' && path.path === journalPath)
-    return answerJournal(pipeline.backend, { request, query, user });
-  if (path.type === 'other' && path.path === measurementsPath)
-    return answerMeasurements(pipeline.backend, { request, query, user });
-  if (path.type === 'other') return answerDocument(pipeline, request, { path: path.path, user });
-  const verb = verbOf(request.method, path, query);
-  progress.verb = verb;
+  facts.caller = caller;
+  const user = request.user ?? actingUser(caller, request.headers, backend.grants);
+  facts.user = user;
+  auditor?.received(facts);
+  const remote = remoteServiceOf(backend, path, (...own) => pipeline.documents.isOwn(...own));
+  if (path.type === 'other') {
+    if (remote) {
+      requireAuthorized({ user, verb: facts.verb, path: path.path }, backend.grants);
+      return answerElsewhere(pipeline, remote, { request, path, user });
+    }
+    const type = request.method === 'GET' ? 'read' : 'write';
+    return limits.run({ request, path, user, type }, () =>
+      answerPath(pipeline, { request, path: path.path, query, user }),
+    );
+  }
+  if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
+  if (remote) return answerElsewhere(pipeline, remote, { request, path, user });
   // Most reviews are in no namespace: all rights in one are none to them.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
     ? async () => answerReviewRequest(pipeline, { review, request, verb, user, namespace: path.namespace })
-    : route(partsOf(pipeline), { request, path, verb, query, user, audit: progress.notes });
-  if (isLongRunning(verb, path)) return handle();
+    : route(partsOf(pipeline, request), { request, path, verb, query, user, audit: facts.notes });
+  if (isLongRunning(verb, path)) return limits.run({ request, path, user, type: 'long-running' }, handle);
   const receiveAndHandle = async (): Promise<ApiResponse> => {
     await request.receiveBody?.();
     if (request.headers['content-type']?.startsWith(yamlMediaType) && request.body.length > 0)
       request.body = Buffer.from(JSON.stringify(await decodeYaml(request.body)));
     return handle();
   };
-  const lane = laneOf(user, verb, path);
-  const deadlineMs = deadlineMsOf(query);
-  return pipeline.limits.run({ lane, user: user.name }, () =>
-    withDeadline(pipeline, deadlineMs, receiveAndHandle),
-  );
+  const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
+  const handleInLane = async (): Promise<ApiResponse> =>
+    limits.run({ request, path, user, type }, () => withDeadline(pipeline, longestMs, receiveAndHandle));
+  // The client's own timeout is applied outside the lane: the work goes on after it, and must keep its slot.
+  const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
+  return timeoutMs > 0 && timeoutMs < longestMs
+    ? withDeadline(pipeline, timeoutMs, handleInLane)
+    : handleInLane();
+}
+
+/** Non-resource paths that need authentication. Each function authorizes the request itself. */
+async function answerPath(
+  pipeline: Pipeline,
+  asked: { request: ApiRequest; path: string; query: URLSearchParams; user: User },
+): Promise<ApiResponse> {
+  const { backend } = pipeline;
+  const { request, path } = asked;
+  if (isBackupPath(path)) return answerBackup(backend, asked);
+  if (isSecretKeysPath(path)) return answerSecretKeys(backend, asked);
+  if (path === journalPath) return answerJournal(backend, asked);
+  if (path === measurementsPath) return answerMeasurements(backend, asked);
+  return answerDocument(pipeline, request, asked);
 }
 
 function beingRestored(): ApiError {
@@ -144,28 +165,18 @@ function beingRestored(): ApiError {
   return new ApiError('ServiceUnavailable', message, { retryAfterSeconds: 1 });
 }
 
-interface Elsewhere {
-  path: RequestPath;
-  query: URLSearchParams;
-  user: User;
-  remote: APIService;
-  progress: Progress;
-}
-
-/** By another API server. The user needs the same rights here as if this one had the objects. */
+/**
+ * By an aggregated API server, once the request is authorized here. It counts as long-running, so that a slow server
+ * cannot fill the lanes of ordinary requests.
+ */
 function answerElsewhere(
-  pipeline: Pipeline,
-  request: ApiRequest,
-  { path, query, user, remote, progress }: Elsewhere,
+  { backend, limits }: Pipeline,
+  remote: APIService,
+  { request, path, user }: Omit<LimitedRequest, 'type'>,
 ): Promise<ApiResponse> {
-  const { backend } = pipeline;
-  if (path.type === 'other') {
-    requireAuthorized({ user, verb: request.method.toLowerCase(), path: path.path }, backend.grants);
-  } else {
-    progress.verb = verbOf(request.method, path, query);
-    authorizeResource(pipeline, { user, verb: progress.verb as Verb, path, query });
-  }
-  return passToServer(backend, request, { ...remote, user });
+  return limits.run({ request, path, user, type: 'long-running' }, () =>
+    passToServer(backend, request, { ...remote, user }),
+  );
 }
 
 /** Those whose answers are no objects of a kind, so that there is no table of them. */
@@ -173,7 +184,6 @@ const plainSubresources = new Set<string | undefined>(['binding', 'eviction', 't
 
 function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
   const at = url.indexOf('?');
-  if (!url.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
   return at < 0
     ? { rawPath: url, query: new URLSearchParams() }
     : { rawPath: url.slice(0, at), query: new URLSearchParams(url.slice(at + 1)) };
@@ -188,8 +198,13 @@ function authenticate({ authenticator }: Pipeline, { certificate, headers }: Api
   return authenticator.authenticate({ certificate, authorization: headers['authorization'] });
 }
 
-function verbOf(method: string, { name, subresource, isWatch }: ResourcePath, query: URLSearchParams): Verb {
-  if (isWatch && method !== 'GET') throw methodNotAllowed(method);
+/** Undefined when the path does not allow the method. */
+function verbOf(
+  method: string,
+  { name, subresource, isWatch }: ResourcePath,
+  query: URLSearchParams,
+): Verb | undefined {
+  if (isWatch && method !== 'GET') return undefined;
   const onObject = name !== undefined;
   switch (method) {
     case 'HEAD':
@@ -213,7 +228,7 @@ function verbOf(method: string, { name, subresource, isWatch }: ResourcePath, qu
     case 'DELETE':
       return onObject ? 'delete' : 'deletecollection';
   }
-  throw methodNotAllowed(method);
+  return undefined;
 }
 
 function authorizeResource(
@@ -273,14 +288,18 @@ async function answerReviewRequest(
   return jsonResponse(201, answerReview(review, body, { user, authenticator: asked, grants, namespace }));
 }
 
-const unlimited: Pipeline['limits'] = { run: (_who, act) => act() };
+const unlimited: Pipeline['limits'] = { run: (_who, act) => act(), runDashboard: (_request, act) => act() };
 
 /** The whole has its place in the lane: parts that waited for one would wait for each other. */
-function partsOf(pipeline: Pipeline): RouteOptions {
+function partsOf(pipeline: Pipeline, whole: ApiRequest): RouteOptions {
   const { backend } = pipeline;
   return {
     backend,
-    handlePart: (of, part) => handleRequest({ ...pipeline, backend: of, limits: unlimited }, part),
+    handlePart: (of, part) =>
+      handleRequest(
+        { ...pipeline, backend: of, limits: unlimited },
+        { ...part, remoteAddress: whole.remoteAddress },
+      ),
   };
 }
 
@@ -291,18 +310,6 @@ function isLongRunning(verb: Verb, { subresource }: ResourcePath): boolean {
 
 function isStream(subresource: string | undefined): boolean {
   return subresource === 'exec' || subresource === 'attach' || subresource === 'portforward';
-}
-
-/** Heartbeats, the cluster's own elections and node reports must get through even if other clients overload the server. */
-function laneOf(user: User, verb: Verb, { resource, namespace = '' }: ResourcePath): Lane {
-  const isOwnLease = resource === 'leases' && [systemNamespace, nodeLeaseNamespace].includes(namespace);
-  if (isOwnLease || nodeNameOf(user) !== undefined) return 'system';
-  return verb === 'get' || verb === 'list' ? 'read' : 'write';
-}
-
-function deadlineMsOf(query: URLSearchParams): number {
-  const askedMs = durationMsOf(query, 'timeout') ?? 0;
-  return askedMs > 0 ? Math.min(askedMs, longestMs) : longestMs;
 }
 
 function withDeadline(
@@ -325,13 +332,6 @@ function withDeadline(
   });
 }
 
-interface Outcome {
-  progress: Progress;
-  response: ApiResponse;
-  failure: unknown;
-  durationMs: number;
-}
-
 const noResource = { group: '', version: '', resource: '', subresource: '', scope: '' } as const;
 
 /** Only what there is: whoever asks for something else each time would fill the memory with its names. */
@@ -342,37 +342,8 @@ function labelsOf({ kinds }: Backend, path: ResourcePath | undefined): Omit<Requ
   return { group, version, resource, subresource, scope };
 }
 
-const readVerbs = new Set(['get', 'list', 'watch', 'head', 'options']);
-
-function observe({ backend, audit }: Pipeline, request: ApiRequest, outcome: Outcome): void {
-  const { verb, path, user, impersonator, notes } = outcome.progress;
-  const { status: code } = outcome.response;
-  const resource = path?.type === 'resource' ? path : undefined;
-  const { durationMs } = outcome;
-  backend.metrics.request({ ...labelsOf(backend, resource), verb, dryRun: notes.dryRun, code, durationMs });
-  if (!audit || !user || !resource || readVerbs.has(verb)) return;
-  const record: AuditRecord = {
-    time: new Date(backend.clock.now()).toISOString(),
-    user: user.name,
-    ...(impersonator === undefined ? {} : { impersonator }),
-    verb,
-    resource: resource.group === '' ? resource.resource : `${resource.resource}.${resource.group}`,
-    namespace: resource.namespace,
-    name: resource.name,
-    subresource: resource.subresource,
-    dryRun: notes.dryRun,
-    code,
-    reason: outcome.failure instanceof ApiError ? outcome.failure.reason : undefined,
-    latencyMs: Math.round(outcome.durationMs * 1000) / 1000,
-    userAgent: request.headers['user-agent'],
-    ...(Object.keys(notes.annotations).length > 0 ? { annotations: notes.annotations } : {}),
-    ...(resource.subresource === 'exec' ? { command: splitUrl(request.url).query.getAll('command') } : {}),
-  };
-  audit.write(record);
-  const { clock } = backend;
-  const openedMs = clock.monotonicMs() - outcome.durationMs;
-  outcome.response.onStreamEnd = () => {
-    const time = new Date(clock.now()).toISOString();
-    audit.write({ ...record, time, stage: 'ended', latencyMs: Math.round(clock.monotonicMs() - openedMs) });
-  };
+function count(backend: Backend, { path, verb, notes, startMs }: RequestFacts, code: number): void {
+  const labels = labelsOf(backend, path.type === 'resource' ? path : undefined);
+  const durationMs = backend.clock.monotonicMs() - startMs;
+  backend.metrics.request({ ...labels, verb, dryRun: notes.dryRun, code, durationMs });
 }

@@ -11,6 +11,7 @@ import type { Loop } from '../meta/loop.ts';
 import { processLogger } from '../meta/process-logger.ts';
 import { openStore } from '../store/open-store.ts';
 import { type AuditLog, fileAuditLog } from './access/audit.ts';
+import { type AuditPolicy, parseAuditPolicy } from './access/audit-policy.ts';
 import { createAuthenticator, loadTokenTable } from './access/authenticate.ts';
 import {
   type IssuerConfig,
@@ -29,6 +30,7 @@ import {
 } from './access/server-files.ts';
 import type { TokenKeys } from './access/service-account-tokens.ts';
 import { createAgentClient } from './agents/agent-client.ts';
+import { type Capacities, defaultCapacities } from './http/overload.ts';
 import { type StreamLimits, usualStreamLimits } from './http/upgrade.ts';
 import { KeyRing } from './sealing/key-ring.ts';
 import { createApiServer } from './server.ts';
@@ -44,10 +46,14 @@ interface Flags extends OidcFlags {
   pkiDir: string;
   tokenFile?: string;
   auditLog?: string;
+  auditPolicyFile?: string;
   auditLogMaxsize: string;
   auditLogMaxbackup: string;
   dashboardSocket?: string;
   serviceCidr: string;
+  maxRequestsInflight: string;
+  maxMutatingRequestsInflight: string;
+  maxLongRunningRequests: string;
   maxStreams: string;
   maxStreamIdle: string;
   maxStreamMessage: string;
@@ -87,7 +93,8 @@ const flags = new Command('gantry-apiserver')
     '--authentication-config <file>',
     'several issuers and rules, as an AuthenticationConfiguration (default: authentication.yaml in --pki-dir, if there)',
   )
-  .option('--audit-log <file>', 'where to write who changed what')
+  .option('--audit-log <file>', 'file of the audit log')
+  .option('--audit-policy-file <file>', 'which requests the audit log records: a Policy of audit.k8s.io/v1')
   .option('--audit-log-maxsize <MiB>', 'size at which the audit log is put aside', '16')
   .option('--audit-log-maxbackup <n>', 'audit logs kept beside the one that is written', '3')
   .option('--dashboard-socket <file>', 'where cluster/dashboard/main listens: it answers /ui')
@@ -95,6 +102,21 @@ const flags = new Command('gantry-apiserver')
     '--service-cidr <range>',
     'addresses of services are allotted from it; with a comma, a range of each IP family: 10.96.0.0/16,fd96::/112',
     defaultServiceCidr,
+  )
+  .option(
+    '--max-requests-inflight <n>',
+    'reads of all tenants in flight at once',
+    String(defaultCapacities.reads),
+  )
+  .option(
+    '--max-mutating-requests-inflight <n>',
+    'writes of all tenants in flight at once',
+    String(defaultCapacities.writes),
+  )
+  .option(
+    '--max-long-running-requests <n>',
+    'watches, logs and proxied requests of all tenants open at once',
+    String(defaultCapacities.longRunning),
   )
   .option('--max-streams <n>', 'exec, attach and port-forward open at once', '1000')
   .option('--max-stream-idle <seconds>', 'a stream that carries nothing for so long is ended', '14400')
@@ -106,6 +128,7 @@ const logger = processLogger('apiserver');
 
 async function main(): Promise<void> {
   refuseForeignAddress(flags);
+  const { auditPolicy, followingPolicy } = await auditPolicyOfFlags();
   let files = await readServerFiles(flags.pkiDir);
   const store = await openStore(flags.store, { clock: systemClock, logger, onBroken: endForStore });
   const secretKeys = new KeyRing({ file: join(flags.pkiDir, 'secrets.keys') });
@@ -131,6 +154,8 @@ async function main(): Promise<void> {
     issuers,
     dashboardSocket: flags.dashboardSocket,
     ...auditLog(),
+    auditPolicy,
+    capacities: capacities(),
   });
   await server.start();
   const listener = await server.listen({
@@ -150,7 +175,7 @@ async function main(): Promise<void> {
   server.aggregate(files['ca.crt']);
   logger.info({ port, store: flags.store }, 'listening');
   stopOnSignal(async () => {
-    await Promise.all([renewals.stop(), following?.stop(), server.close()]);
+    await Promise.all([renewals.stop(), following?.stop(), followingPolicy?.stop(), server.close()]);
     nodeClient.close();
     await store.close();
   });
@@ -212,6 +237,36 @@ function auditLog(): { audit?: AuditLog } {
       backups: atLeastOne('--audit-log-maxbackup', flags.auditLogMaxbackup),
       onError: (error) => logger.error({ err: error }, 'the audit log cannot be written'),
     }),
+  };
+}
+
+/** The file is read again while the server runs; an invalid version leaves the previous one in force. */
+async function auditPolicyOfFlags(): Promise<{ auditPolicy?: () => AuditPolicy; followingPolicy?: Loop }> {
+  const file = flags.auditPolicyFile;
+  if (file === undefined) return {};
+  if (!flags.auditLog) throw new RangeError('--audit-policy-file requires --audit-log');
+  const read = async (): Promise<AuditPolicy> => parseAuditPolicy(await readFile(file, 'utf8'), file);
+  let policy = await read();
+  const onChange = (changed: AuditPolicy): void => {
+    policy = changed;
+  };
+  const loop = followFiles({
+    name: 'audit-policy',
+    read,
+    known: policy,
+    onChange,
+    clock: systemClock,
+    logger,
+  });
+  return { auditPolicy: () => policy, followingPolicy: loop.start() };
+}
+
+function capacities(): Capacities {
+  return {
+    reads: atLeastOne('--max-requests-inflight', flags.maxRequestsInflight),
+    writes: atLeastOne('--max-mutating-requests-inflight', flags.maxMutatingRequestsInflight),
+    longRunning: atLeastOne('--max-long-running-requests', flags.maxLongRunningRequests),
+    streams: streamLimits().streams,
   };
 }
 

@@ -104,7 +104,7 @@ export class Metrics {
     );
     this.#rejected = new Counter({
       name: 'apiserver_rejected_requests_total',
-      help: 'Requests refused because too many were in flight: the lane was full, or the user had their share.',
+      help: 'Requests refused because too many were in flight: the lane was full, or the tenant had its share.',
       labelNames: ['lane', 'reason'],
       registers,
     });
@@ -141,7 +141,7 @@ export class Metrics {
     const inFlight = { name: 'apiserver_current_inflight_requests', help: 'Requests being answered.' };
     this.#gaugeBy(['lane', 'request_kind'], inFlight, function* () {
       for (const [lane, requests] of read())
-        yield [{ lane, request_kind: lane === 'read' ? 'readOnly' : 'mutating' }, requests];
+        yield [{ lane, request_kind: lane.endsWith('read') ? 'readOnly' : 'mutating' }, requests];
     });
   }
 

@@ -14,12 +14,15 @@ import type { Logger } from '../meta/logger.ts';
 import { type Random, systemRandom } from '../meta/random.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditLog } from './access/audit.ts';
+import type { AuditPolicy } from './access/audit-policy.ts';
+import { Auditor } from './access/auditor.ts';
 import { type Authenticator, withTokens } from './access/authenticate.ts';
 import { bootstrapUser } from './access/bootstrap-tokens.ts';
 import { CertificateEnds } from './access/certificate-ends.ts';
 import { Grants } from './access/grants.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { withoutRemovedNodes } from './access/removed-nodes.ts';
+import { RequestLimits } from './access/request-limits.ts';
 import { ServiceAccountTokens, type TokenKeys, tokenAudience } from './access/service-account-tokens.ts';
 import { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
@@ -32,7 +35,7 @@ import { versionInfo } from './documents/version.ts';
 import { handleRequest, type Pipeline } from './handle-request.ts';
 import { healthChecks } from './health.ts';
 import { type Listener, type ListenOptions, listen } from './http/listener.ts';
-import { InFlightLimits } from './http/overload.ts';
+import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { Journal } from './journal/journal.ts';
 import { MeasurementKeeper } from './journal/measurements.ts';
@@ -73,6 +76,10 @@ export interface ApiServerOptions {
   /** How to reach node agents, for logs. */
   nodeClient?: NodeClient;
   audit?: AuditLog;
+  /** The policy in force, asked for each request; absent: the default policy. */
+  auditPolicy?: () => AuditPolicy;
+  /** How many requests tenants may have in flight. */
+  capacities?: Capacities;
   /** What tokens of service accounts are signed with. */
   tokenKeys?: TokenKeys;
   /** What Secrets are encrypted with; absent: they are stored in plain. */
@@ -119,9 +126,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     authenticator: withoutRemovedNodes(withTokens(options.authenticator, tokenUsers(backend)), cache),
     issuers: options.issuers,
     documents: new ApiDocuments(backend.kinds),
-    limits: new InFlightLimits(backend.metrics),
+    limits: new RequestLimits(new InFlightLimits(backend.metrics, options.capacities), backend.grants),
     healthChecks: healthChecks(backend, () => closing),
-    audit: options.audit,
+    auditor: options.audit && new Auditor(options.audit, clock, options.auditPolicy),
     dashboardSocket: options.dashboardSocket,
     version: versionInfo(),
   };

@@ -1,5 +1,5 @@
 /**
- * Who changed what, when, and with which result: one JSON line per mutating request. No bodies, so no secrets.
+ * The audit log: the format of its JSON lines, and the files they go to. auditor.ts decides which lines are written.
  *
  * Invariant: the files together are never larger than `maxBytes` × (`backups` + 1), but for one line each.
  */
@@ -11,26 +11,38 @@ export interface AuditRecord {
   /** Who acted as `user`. */
   impersonator?: string;
   verb: string;
+  /** Empty for a non-resource request, which has `path` instead. */
   resource: string;
+  path?: string;
   namespace: string | undefined;
   name: string | undefined;
   subresource: string | undefined;
   dryRun: boolean;
+  /** 0 at the stage `received`. */
   code: number;
   reason: string | undefined;
   latencyMs: number;
   userAgent: string | undefined;
+  sourceIP?: string | undefined;
+  /** The parameters that say what a read asked for. */
+  query?: Record<string, string>;
   /** What admission has to say of it, under Kubernetes' names. */
   annotations?: Record<string, string>;
   /** What is run in a container. */
   command?: string[];
-  /** Of a stream, which has two lines: that it was opened, and with this that it is over, `latencyMs` after it was asked for. */
-  stage?: 'ended';
+  /** Absent on the line for the response. `received` precedes that line; `ended` follows it when a stream or watch closes. */
+  stage?: 'received' | 'ended';
+  /** From the level Request on. */
+  requestObject?: unknown;
+  /** At the level RequestResponse. */
+  responseObject?: unknown;
 }
 
 /** What the verb of a request tells the log. */
 export interface AuditNotes {
   dryRun: boolean;
+  /** Of a created object: the path does not have it. */
+  name?: string;
   annotations: Record<string, string>;
 }
 
@@ -74,6 +86,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
 
   return {
     write(record) {
+      // A watch may report its end after the server has closed the log.
+      if (stream.writableEnded) return;
       const line = Buffer.from(`${JSON.stringify(record)}\n`);
       if (bytes > 0 && bytes + line.length > maxBytes) rotate();
       bytes += line.length;

@@ -6,13 +6,15 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import type { Clock } from '../../meta/clock.ts';
+import { groupNames } from '../user.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { certificateOf, peerValidity, problemOf } from './client-certificate.ts';
+import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
 import { PatientWriter } from './patient-writer.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
@@ -60,6 +62,8 @@ export interface Listener {
 type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 const maxConnections = 20_000;
+/** Organizations in the certificates of administrators, nodes and the control plane. */
+const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
 /** Of a body that is refused: so much is read to its end before the refusal. */
 const maxDiscardedBytes = 16 * 1024 * 1024;
 /** Followed logs have no end of their own. */
@@ -143,7 +147,12 @@ function createServer(
     connectionsCheckingInterval: patience.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
-  server.maxConnections = maxConnections;
+  const connections = new ConnectionTable(maxConnections);
+  server.on('connection', (socket) => connections.add(socket as Socket));
+  server.on('secureConnection', (socket) => {
+    if (certificateOf(socket)?.organizations.some((group) => protectedGroups.includes(group)))
+      connections.protect(socket);
+  });
   server.maxHeadersCount = 100;
   if (onClient)
     server.on('secureConnection', (socket) => {
@@ -227,6 +236,7 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
 /** What tells that the client has gone away. */
 interface Connection {
   readonly destroyed: boolean;
+  readonly socket?: Socket | null;
   once(event: 'close', listener: () => void): unknown;
 }
 
@@ -275,8 +285,17 @@ class SocketRequest implements ApiRequest {
   get signal(): AbortSignal {
     if (this.#signal) return this.#signal;
     const controller = new AbortController();
-    if (this.#connection.destroyed) controller.abort();
-    else this.#connection.once('close', () => controller.abort());
+    const { socket } = this.#raw;
+    const abort = (): void => {
+      socket.off('close', abort);
+      controller.abort();
+    };
+    if (this.#connection.destroyed || socket.destroyed) abort();
+    else {
+      this.#connection.once('close', abort);
+      // A pipelined response that still waits for its turn emits nothing when the socket closes.
+      if (this.#connection.socket === null) socket.once('close', abort);
+    }
     this.#signal = controller.signal;
     return this.#signal;
   }

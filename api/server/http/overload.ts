@@ -1,72 +1,123 @@
 /**
- * Limits how many requests are in flight, so that overload is an answer and not a crash. Reads and writes
- * have a lane each; heartbeats and elections have their own, so that load never looks like dead nodes.
- * Watches and logs are long-lived and are not counted.
+ * Limits how many requests are in flight, so that overload ends in status 429 and not in a crash. Each class of
+ * request has a lane with its own capacity; access/request-limits.ts chooses the lane.
  *
- * Invariant: nobody has more of a lane than was left free when they came (dynamic thresholds: Choudhury and
- * Hahne, 1998). One user gets half of an empty lane, n greedy ones get 1/(n + 1) each, and as much stays
- * free for whoever comes next.
+ * Invariant: an owner gets another slot only while it holds fewer than are free (dynamic thresholds: Choudhury and
+ * Hahne, 1998). One owner gets half of an empty lane, n greedy ones get 1/(n + 1) each, and as much stays free for
+ * the next. The only exception is the first two slots of an owner, which may come from a reserve above the capacity.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Metrics } from '../metrics.ts';
 
-export type Lane = 'read' | 'write' | 'system';
+/** How many requests all tenants together may have open. */
+export interface Capacities {
+  reads: number;
+  writes: number;
+  /** Watches, logs, proxied and aggregated requests. */
+  longRunning: number;
+  /** Upgraded connections, those of administrators included: the listener enforces this total. */
+  streams: number;
+}
 
-const limits: Record<Lane, number> = { read: 400, write: 200, system: 400 };
+export const defaultCapacities: Capacities = { reads: 400, writes: 200, longRunning: 10_000, streams: 1000 };
+
+function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
+  return {
+    read: reads,
+    write: writes,
+    'long-running': longRunning,
+    // With the reserve, tenants reach five sixths of the total. The rest is for administrators.
+    stream: Math.ceil((streams * 2) / 3),
+    dashboard: 2000,
+    'admin-read': 400,
+    'admin-write': 200,
+    'component-read': 400,
+    'component-write': 200,
+    event: 200,
+    system: 400,
+  };
+}
+
+export type Lane = keyof ReturnType<typeof laneCapacities>;
+
+/** Their requests mostly wait, so the gauge of requests in flight leaves them out, as in Kubernetes. */
+const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] satisfies Lane[];
+
+const guaranteedSlots = 2;
+/** As a fraction of the capacity. */
+const reserve = 0.25;
 const retryAfterSeconds = 1;
 
 export class InFlightLimits {
-  readonly #lanes: Record<Lane, LaneUse> = {
-    read: new LaneUse(),
-    write: new LaneUse(),
-    system: new LaneUse(),
-  };
+  readonly #lanes: Record<Lane, LaneUse>;
   readonly #metrics: Metrics;
 
-  constructor(metrics: Metrics) {
+  constructor(metrics: Metrics, capacities: Capacities = defaultCapacities) {
     this.#metrics = metrics;
-    metrics.observeInFlight(() => Object.entries(this.#lanes).map(([lane, { total }]) => [lane, total]));
+    const lanes = Object.entries(laneCapacities(capacities)).map(
+      ([lane, capacity]) => [lane, new LaneUse(capacity)] as const,
+    );
+    this.#lanes = Object.fromEntries(lanes) as Record<Lane, LaneUse>;
+    const working = lanes.filter(([lane]) => !waitingLanes.includes(lane));
+    metrics.observeInFlight(() => working.map(([lane, { total }]) => [lane, total]));
   }
 
-  /** Throws ApiError TooManyRequests when the lane is full, or `user` has enough of it. */
-  async run<T>({ lane, user }: { lane: Lane; user: string }, act: () => Promise<T>): Promise<T> {
+  hasRoom(lane: Lane, owner: string): boolean {
     const use = this.#lanes[lane];
-    const free = limits[lane] - use.total;
-    if (free <= 0) throw this.#refusal(lane, 'full', `too many ${lane} requests in flight`);
-    // Leases of every component are behind one another's lives: in that lane nobody is held to a share.
-    if (lane !== 'system' && use.of(user) >= free)
-      throw this.#refusal(lane, 'share', `too many ${lane} requests of this user in flight`);
-    use.add(user);
-    try {
-      return await act();
-    } finally {
-      use.remove(user);
-    }
+    // Heartbeats and elections have no shares: one process may renew the leases of many nodes.
+    if (lane === 'system') return use.free > 0;
+    const held = use.of(owner);
+    return held < use.free || (held < guaranteedSlots && use.free > -Math.floor(use.capacity * reserve));
   }
 
-  #refusal(lane: Lane, reason: 'full' | 'share', message: string): ApiError {
-    this.#metrics.rejected(lane, reason);
-    return new ApiError('TooManyRequests', `${message}, please try again later`, { retryAfterSeconds });
+  /**
+   * Takes a slot and returns the function that releases it, to be called once. `owner` appears in the error:
+   * `user "ann"`. Throws ApiError TooManyRequests when the lane is full or the owner has its share.
+   */
+  enter(lane: Lane, owner: string): () => void {
+    const use = this.#lanes[lane];
+    if (!this.hasRoom(lane, owner)) throw this.#refusal(lane, owner);
+    use.add(owner);
+    return () => use.remove(owner);
+  }
+
+  #refusal(lane: Lane, owner: string): ApiError {
+    const use = this.#lanes[lane];
+    const isFull = use.free <= 0;
+    this.#metrics.rejected(lane, isFull ? 'full' : 'share');
+    const count = isFull ? `${use.total} in total` : `${use.of(owner)} from ${owner}`;
+    const message = `too many ${lane} requests in flight (${count}), please try again later`;
+    return new ApiError('TooManyRequests', message, { retryAfterSeconds });
   }
 }
 
 class LaneUse {
+  readonly capacity: number;
   total = 0;
-  readonly #byUser = new Map<string, number>();
+  readonly #byOwner = new Map<string, number>();
 
-  of(user: string): number {
-    return this.#byUser.get(user) ?? 0;
+  constructor(capacity: number) {
+    this.capacity = capacity;
   }
 
-  add(user: string): void {
+  /** Negative while the reserve is in use. */
+  get free(): number {
+    return this.capacity - this.total;
+  }
+
+  of(owner: string): number {
+    return this.#byOwner.get(owner) ?? 0;
+  }
+
+  add(owner: string): void {
     this.total++;
-    this.#byUser.set(user, this.of(user) + 1);
+    this.#byOwner.set(owner, this.of(owner) + 1);
   }
 
-  remove(user: string): void {
+  remove(owner: string): void {
     this.total--;
-    const left = this.of(user) - 1;
-    if (left > 0) this.#byUser.set(user, left);
-    else this.#byUser.delete(user);
+    const left = this.of(owner) - 1;
+    if (left > 0) this.#byOwner.set(owner, left);
+    else this.#byOwner.delete(owner);
   }
 }

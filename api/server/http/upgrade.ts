@@ -61,6 +61,8 @@ export class StreamGate {
   readonly #limits: StreamLimits;
   readonly #webSockets: WebSocketServer;
   readonly #open = new Set<Duplex>();
+  /** Not the size of `#open`: a client that keeps a refused socket open must not use up the limit. */
+  #serving = 0;
 
   constructor(handle: Handle, clock: Clock, limits: StreamLimits = usualStreamLimits) {
     this.#handle = handle;
@@ -78,13 +80,16 @@ export class StreamGate {
   async accept(upgrade: Upgrade): Promise<void> {
     const { socket } = upgrade;
     socket.on('error', () => socket.destroy());
-    if (this.#open.size >= this.#limits.streams) return refuse(socket, tooMany(this.#open.size));
+    if (this.#serving >= this.#limits.streams) return refuse(socket, tooMany(this.#serving));
+    this.#serving++;
     this.#open.add(socket);
     socket.once('close', () => this.#open.delete(socket));
     try {
       await this.#serve(upgrade);
     } catch (error) {
       refuse(socket, error instanceof ApiError ? error : new ApiError('InternalError', 'the stream failed'));
+    } finally {
+      this.#serving--;
     }
   }
 

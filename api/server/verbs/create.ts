@@ -40,6 +40,7 @@ export async function createObject(call: Call): Promise<ApiResponse> {
 export async function createDraft(call: Call, draft: AnyObject, track: Track): Promise<ApiResponse> {
   const { dryRun } = writeParameters(call.query);
   call.audit.dryRun = dryRun;
+  if (typeof draft.metadata.name === 'string') call.audit.name = draft.metadata.name;
   startObject(call.served.kind, draft);
   settleNamespace(call, draft);
   const generated = !draft.metadata.name && !!draft.metadata.generateName;
@@ -87,6 +88,7 @@ async function create(
   const { clock, random } = backend;
   const object: AnyObject = { ...draft, metadata: { ...draft.metadata } };
   if (generated) object.metadata.name = generatedName(object.metadata.generateName ?? '', random);
+  if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
   // Others have seen a task as a Pod, and may have said what only a Pod can.

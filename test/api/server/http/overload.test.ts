@@ -6,68 +6,73 @@ import { Metrics } from '../../../../api/server/metrics.ts';
 class Load {
   readonly metrics = new Metrics();
   readonly #limits = new InFlightLimits(this.metrics);
-  readonly #finish: (() => void)[] = [];
+  readonly #releases: (() => void)[] = [];
   readonly refusals: unknown[] = [];
 
   /** Says how many of `count` requests were let in. */
-  async send(user: string, count: number, lane: Lane = 'write'): Promise<number> {
-    let letIn = 0;
+  send(user: string, count: number, lane: Lane = 'write'): number {
+    const before = this.#releases.length;
     for (let sent = 0; sent < count; sent++) {
-      const request = this.#limits.run({ lane, user }, () => {
-        letIn++;
-        return new Promise<void>((resolve) => this.#finish.push(resolve));
-      });
-      void request.catch((error: unknown) => this.refusals.push(error));
+      try {
+        this.#releases.push(this.#limits.enter(lane, user));
+      } catch (error) {
+        this.refusals.push(error);
+      }
     }
-    await Promise.resolve();
-    return letIn;
+    return this.#releases.length - before;
   }
 
-  async finish(): Promise<void> {
-    for (const finish of this.#finish.splice(0)) finish();
-    await new Promise(setImmediate);
+  finish(): void {
+    for (const release of this.#releases.splice(0)) release();
   }
 }
 
 describe('requests in flight', () => {
-  it('of one user take half of a lane, so that another always finds room', async () => {
+  it('of one user take half of a lane, so that another always finds room', () => {
     const load = new Load();
-    expect(await load.send('greedy', 500)).toBe(100);
-    expect(await load.send('modest', 20)).toBe(20);
+    expect(load.send('greedy', 500)).toBe(100);
+    expect(load.send('modest', 20)).toBe(20);
     expect(load.refusals[0]).toMatchObject({
       reason: 'TooManyRequests',
       details: { retryAfterSeconds: 1 },
     });
   });
 
-  it('of several greedy users leave room for one more, whoever came first', async () => {
+  it('of several greedy users leave room for one more, whoever came first', () => {
     const load = new Load();
-    for (let round = 0; round < 200; round++) for (const user of ['a', 'b', 'c']) await load.send(user, 1);
-    expect(await load.send('modest', 20)).toBe(20);
+    for (let round = 0; round < 200; round++) for (const user of ['a', 'b', 'c']) load.send(user, 1);
+    expect(load.send('modest', 20)).toBe(20);
   });
 
-  it('make room when they end', async () => {
+  it('of users who have filled a lane leave two slots for each newcomer, up to a quarter more', () => {
     const load = new Load();
-    await load.send('greedy', 500);
-    await load.finish();
-    expect(await load.send('greedy', 500)).toBe(100);
+    const held = Array.from({ length: 40 }, (_, index) => load.send(`user-${index}`, 500));
+    expect(held.slice(0, 10)).toEqual([100, 50, 25, 13, 6, 3, 2, 2, 2, 2]);
+    expect(held.reduce((sum, count) => sum + count)).toBe(250);
   });
 
-  it('of one lane do not count in another', async () => {
+  it('make room when they end', () => {
     const load = new Load();
-    await load.send('greedy', 500, 'write');
-    expect(await load.send('greedy', 500, 'read')).toBe(200);
+    load.send('greedy', 500);
+    load.finish();
+    expect(load.send('greedy', 500)).toBe(100);
   });
 
-  it('of the system lane have no shares, but a limit', async () => {
+  it('of one lane do not count in another', () => {
     const load = new Load();
-    expect(await load.send('system:node:n1', 500, 'system')).toBe(400);
+    load.send('greedy', 500, 'write');
+    expect(load.send('greedy', 500, 'read')).toBe(200);
+  });
+
+  it('of the system lane have no shares, but a limit', () => {
+    const load = new Load();
+    expect(load.send('system:node:n1', 500, 'system')).toBe(400);
   });
 
   it('are counted, and so are refusals with their reason', async () => {
     const load = new Load();
-    await load.send('greedy', 101);
-    await load.send('system:node:n1', 401, 'system');
+    load.send('greedy', 101);
+    load.send('system:node:n1', 401, 'system');
     const text = await load.metrics.text();
     expect(text).toContain('apiserver_current_inflight_requests{lane="write",request_kind="mutating"} 100');
     expect(text).toContain('apiserver_rejected_requests_total{lane="write",reason="share"} 1');

@@ -1,0 +1,215 @@
+/**
+ * The audit policy: a Kubernetes `Policy` (audit.k8s.io/v1) that says which requests the audit log records, and in how
+ * much detail. The first rule that matches a request decides.
+ */
+import { Type } from 'typebox';
+import { names } from '../../kinds/names.ts';
+import { closedObject, flag, oneOf, optional, text } from '../../kinds/shapes.ts';
+import { ApiError, type Cause, causeIf, messageOf } from '../../meta/api-error.ts';
+import { dnsSubdomainError } from '../../meta/names.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { RequestPath, ResourcePath } from '../http/request-path.ts';
+import { isJsonObject } from '../schema/json-schema.ts';
+import { compileSchema } from '../schema/schema.ts';
+import type { User } from '../user.ts';
+import { invalid } from './issuers/issuer-config.ts';
+
+const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
+const stages = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const;
+
+export type AuditLevel = (typeof levels)[number];
+export type AuditStage = (typeof stages)[number];
+
+interface GroupResources {
+  group?: string;
+  resources?: string[];
+  resourceNames?: string[];
+}
+
+/** An absent or empty list matches everything. */
+export interface AuditRule {
+  level: AuditLevel;
+  users?: string[];
+  userGroups?: string[];
+  verbs?: string[];
+  resources?: GroupResources[];
+  namespaces?: string[];
+  nonResourceURLs?: string[];
+  omitStages?: AuditStage[];
+  omitManagedFields?: boolean;
+}
+
+export interface AuditPolicy {
+  rules: AuditRule[];
+  omitStages?: AuditStage[];
+  omitManagedFields?: boolean;
+}
+
+/** docs/security/audit.md prints it. It records no bodies, and therefore no Secret values and no tokens. */
+export const defaultAuditPolicy: AuditPolicy = {
+  omitStages: ['RequestReceived'],
+  rules: [
+    { level: 'Metadata', verbs: ['create', 'update', 'patch', 'delete', 'deletecollection', 'post', 'put'] },
+    { level: 'Metadata', resources: [{ group: '', resources: ['secrets', 'pods/log'] }] },
+    { level: 'Metadata', nonResourceURLs: ['/backup', '/restore', '/secret-keys/content'] },
+  ],
+};
+
+/** What rules are matched against. */
+export interface AuditAttributes {
+  /** The authenticated user: impersonation does not change which rule applies. */
+  user: User;
+  verb: string;
+  path: RequestPath;
+}
+
+export function matchingRule({ rules }: AuditPolicy, attributes: AuditAttributes): AuditRule | undefined {
+  for (const rule of rules) if (matches(rule, attributes)) return rule;
+  return undefined;
+}
+
+function matches(rule: AuditRule, { user, verb, path }: AuditAttributes): boolean {
+  const { users, userGroups, verbs, resources, namespaces, nonResourceURLs } = rule;
+  if (!allows(verbs, verb) || !allows(users, user.name)) return false;
+  if (userGroups?.length && !userGroups.some((group) => user.groups.includes(group))) return false;
+  if (nonResourceURLs?.length)
+    return path.type === 'other' && nonResourceURLs.some((pattern) => matchesUrl(pattern, path.path));
+  if (!resources?.length && !namespaces?.length) return true;
+  if (path.type === 'other' || !allows(namespaces, namespaceOf(path))) return false;
+  return !resources?.length || resources.some((listed) => matchesResource(listed, path));
+}
+
+function allows(listed: readonly string[] | undefined, value: string): boolean {
+  return !listed?.length || listed.includes(value);
+}
+
+function matchesUrl(pattern: string, path: string): boolean {
+  return pattern.endsWith('*') ? path.startsWith(pattern.slice(0, -1)) : path === pattern;
+}
+
+/** '' for cluster-scoped requests. A Namespace is in itself, as in Kubernetes. */
+function namespaceOf({ namespace, group, resource, name }: ResourcePath): string {
+  return namespace ?? (group === '' && resource === names.Namespace.plural ? (name ?? '') : '');
+}
+
+/** Pods and tasks are the same objects: a client must not evade a rule about one by using the other name. */
+function matchesResource(listed: GroupResources, path: ResourcePath): boolean {
+  if (matchesAs(listed, path, path.group, path.resource)) return true;
+  const { Pod, Task } = names;
+  if (path.resource === Pod.plural && path.group === Pod.group)
+    return matchesAs(listed, path, Task.group, Task.plural);
+  // A rule for the whole core group is not about Gantry's own kinds.
+  const isTask = path.resource === Task.plural && path.group === Task.group;
+  return isTask && !!listed.resources?.length && matchesAs(listed, path, Pod.group, Pod.plural);
+}
+
+function matchesAs(
+  { group: listedGroup = '', resources, resourceNames }: GroupResources,
+  { name = '', subresource }: ResourcePath,
+  group: string,
+  resource: string,
+): boolean {
+  if (listedGroup !== group && listedGroup !== '*') return false;
+  if (!resources?.length) return true;
+  if (!allows(resourceNames, name)) return false;
+  const full = subresource === undefined ? resource : `${resource}/${subresource}`;
+  return resources.some(
+    (pattern) =>
+      pattern === full ||
+      pattern === '*' ||
+      (pattern.includes('*') && (pattern === `${resource}/*` || pattern === `*/${subresource}`)),
+  );
+}
+
+const texts = (description: string) => optional(Type.Array(text(description)));
+const omissions = {
+  omitStages: optional(Type.Array(oneOf([...stages], 'A stage for which no line is written.'))),
+  omitManagedFields: optional(flag('Whether recorded objects lack metadata.managedFields.')),
+};
+
+const schema = compileSchema(
+  closedObject({
+    apiVersion: oneOf(['audit.k8s.io/v1'], 'Version of this format.'),
+    kind: oneOf(['Policy'], 'Kind of this file.'),
+    metadata: optional(Type.Object({}, { additionalProperties: true })),
+    ...omissions,
+    rules: Type.Array(
+      closedObject({
+        level: oneOf([...levels], 'How much is recorded.'),
+        users: texts('Name of an authenticated user.'),
+        userGroups: texts('A group of the authenticated user.'),
+        verbs: texts('A verb, or for a non-resource URL the HTTP method in lower case.'),
+        resources: optional(
+          Type.Array(
+            closedObject({
+              group: optional(text('API group; empty for the core group, * for all.')),
+              resources: texts('A resource, such as pods, pods/log, pods/* or */scale.'),
+              resourceNames: texts('Name of an object.'),
+            }),
+          ),
+        ),
+        namespaces: texts('A namespace; empty for cluster-scoped requests.'),
+        nonResourceURLs: texts('A path, which may end in *.'),
+        ...omissions,
+      }),
+      { minItems: 1 },
+    ),
+  }),
+);
+
+/** `file` names it in errors. Throws ApiError BadRequest with the path of each invalid field. */
+export async function parseAuditPolicy(content: string, file: string): Promise<AuditPolicy> {
+  const { default: yaml } = await import('yaml');
+  let value: unknown;
+  try {
+    value = yaml.parse(content);
+  } catch (error) {
+    throw new ApiError('BadRequest', `${file} is not valid YAML: ${messageOf(error).split('\n')[0]}`);
+  }
+  if (!isJsonObject(value))
+    throw new ApiError('BadRequest', `${file} must contain a Policy of audit.k8s.io/v1`);
+  const causes: Cause[] = [
+    ...schema
+      .unknownFields(value as AnyObject)
+      .map(({ path }) => ({ field: path, message: 'unknown field' })),
+    ...schema.validate(value as AnyObject),
+  ];
+  const policy = value as unknown as AuditPolicy;
+  if (causes.length === 0)
+    causes.push(...policy.rules.flatMap((rule, at) => ruleCauses(rule, `rules[${at}]`)));
+  if (causes.length > 0) throw invalid(file, causes);
+  return policy;
+}
+
+function ruleCauses(
+  { resources = [], namespaces = [], nonResourceURLs = [] }: AuditRule,
+  at: string,
+): Cause[] {
+  return [
+    ...causeIf(
+      `${at}.nonResourceURLs`,
+      nonResourceURLs.length > 0 &&
+        resources.length + namespaces.length > 0 &&
+        'cannot be combined with resources or namespaces; write two rules',
+    ),
+    ...nonResourceURLs.flatMap((url, index) =>
+      causeIf(
+        `${at}.nonResourceURLs[${index}]`,
+        !/^(\/[^*]*\*?|\*)$/.test(url) &&
+          `${JSON.stringify(url)} must begin with / and may have * only at its end`,
+      ),
+    ),
+    ...resources.flatMap(({ group = '', resources: listed = [], resourceNames = [] }, index) => [
+      ...causeIf(
+        `${at}.resources[${index}].group`,
+        !['', '*'].includes(group) &&
+          dnsSubdomainError(group) !== undefined &&
+          `${JSON.stringify(group)} must be an API group without a version, such as apps`,
+      ),
+      ...causeIf(
+        `${at}.resources[${index}].resourceNames`,
+        resourceNames.length > 0 && listed.length === 0 && 'requires at least one entry in resources',
+      ),
+    ]),
+  ];
+}

@@ -1,0 +1,184 @@
+/**
+ * Turns requests into lines of the audit log, as the audit policy says (docs/security/audit.md).
+ *
+ * Invariant: below the level Request, a line contains no body, no header but User-Agent, and no query parameter but
+ * the listed ones.
+ */
+import { ApiError } from '../../meta/api-error.ts';
+import type { Clock } from '../../meta/clock.ts';
+import { flagOf } from '../../meta/query-values.ts';
+import { decodeJson } from '../http/decode-body.ts';
+import type { ApiRequest, ApiResponse } from '../http/request.ts';
+import type { RequestPath } from '../http/request-path.ts';
+import { onResponseEnd } from '../http/response-end.ts';
+import { decodeProtobuf, protobufMediaType } from '../protobuf/protobuf-body.ts';
+import { isJsonObject } from '../schema/json-schema.ts';
+import { anonymousUser, type User } from '../user.ts';
+import type { AuditLog, AuditNotes, AuditRecord } from './audit.ts';
+import {
+  type AuditPolicy,
+  type AuditRule,
+  type AuditStage,
+  defaultAuditPolicy,
+  matchingRule,
+} from './audit-policy.ts';
+
+/** What the pipeline has found out about a request so far. */
+export interface RequestFacts {
+  request: ApiRequest;
+  /** Monotonic. */
+  startMs: number;
+  verb: string;
+  path: RequestPath;
+  query: URLSearchParams;
+  /** Who authenticated; undefined when nobody did. */
+  caller: User | undefined;
+  /** Whose permissions apply: the caller, or the user it impersonates. */
+  user: User | undefined;
+  notes: AuditNotes;
+}
+
+/** Applies to responses 401 and 403 that no rule matches: a Policy cannot select by status. */
+const deniedRule: AuditRule = { level: 'Metadata' };
+
+/** They say which objects, which revision or which log a read asked for. */
+const readParameters = [
+  ...['versions', 'at', 'asOf', 'resourceVersion', 'fieldSelector', 'labelSelector'],
+  ...['container', 'previous', 'follow', 'uid', 'node'],
+];
+/** Of text that the client chooses freely. */
+const maxTextLength = 512;
+
+export class Auditor {
+  readonly #log: AuditLog;
+  readonly #clock: Clock;
+  readonly #policy: () => AuditPolicy;
+
+  constructor(log: AuditLog, clock: Clock, policy: () => AuditPolicy = () => defaultAuditPolicy) {
+    this.#log = log;
+    this.#clock = clock;
+    this.#policy = policy;
+  }
+
+  /** After authentication, before anything is done. */
+  received(facts: RequestFacts): void {
+    if (this.#policy().omitStages?.includes('RequestReceived')) return;
+    const rule = this.#ruleFor(facts);
+    if (rule && this.#records(rule, 'RequestReceived'))
+      this.#log.write({ ...this.#recordOf(facts, 0), stage: 'received' });
+  }
+
+  /** Once for every request. `failure`: what was thrown, if the response reports an error. */
+  answered(facts: RequestFacts, response: ApiResponse, failure?: unknown): void {
+    const { status } = response;
+    const rule = this.#ruleFor(facts) ?? (status === 401 || status === 403 ? deniedRule : undefined);
+    if (!rule || rule.level === 'None') return;
+    const record = this.#recordOf(facts, status);
+    if (failure instanceof ApiError) record.reason = failure.reason;
+    if (!staysOpen(facts, response)) {
+      if (!this.#records(rule, 'ResponseComplete')) return;
+      if (rule.level !== 'Metadata') this.#addBodies(record, rule, { facts, response });
+      this.#log.write(record);
+      return;
+    }
+    if (this.#records(rule, 'ResponseStarted')) this.#log.write(record);
+    if (this.#records(rule, 'ResponseComplete'))
+      onResponseEnd(facts.request, response, () => {
+        const latencyMs = Math.round(this.#clock.monotonicMs() - facts.startMs);
+        this.#log.write({ ...record, time: this.#time(), stage: 'ended', latencyMs });
+      });
+  }
+
+  #ruleFor({ caller = anonymousUser, verb, path }: RequestFacts): AuditRule | undefined {
+    return matchingRule(this.#policy(), { user: caller, verb, path });
+  }
+
+  #records({ level, omitStages }: AuditRule, stage: AuditStage): boolean {
+    return level !== 'None' && !omitStages?.includes(stage) && !this.#policy().omitStages?.includes(stage);
+  }
+
+  #time(): string {
+    return new Date(this.#clock.now()).toISOString();
+  }
+
+  #recordOf(facts: RequestFacts, code: number): AuditRecord {
+    const { request, verb, path, query, caller = anonymousUser, user = caller, notes } = facts;
+    const of = path.type === 'resource' ? path : undefined;
+    const record: AuditRecord = {
+      time: this.#time(),
+      user: user.name,
+      verb,
+      resource: of ? (of.group === '' ? of.resource : `${of.resource}.${of.group}`) : '',
+      namespace: of?.namespace,
+      name: of?.name ?? notes.name?.slice(0, maxTextLength),
+      subresource: of?.subresource,
+      dryRun: notes.dryRun,
+      code,
+      reason: undefined,
+      latencyMs: Math.round((this.#clock.monotonicMs() - facts.startMs) * 1000) / 1000,
+      userAgent: request.headers['user-agent']?.slice(0, maxTextLength),
+      sourceIP: request.remoteAddress,
+    };
+    if (user !== caller) record.impersonator = caller.name;
+    if (path.type === 'other') record.path = path.path.slice(0, maxTextLength);
+    if (Object.keys(notes.annotations).length > 0) record.annotations = notes.annotations;
+    if (!of) return record;
+    if (of.subresource === 'exec') record.command = query.getAll('command');
+    // The query of a proxied request belongs to the application behind it.
+    const isRead = (verb === 'get' || verb === 'list' || verb === 'watch') && of.subresource !== 'proxy';
+    const given = isRead ? readParameters.filter((name) => query.has(name)) : [];
+    if (given.length > 0)
+      record.query = Object.fromEntries(
+        given.map((name) => [name, query.get(name)!.slice(0, maxTextLength)]),
+      );
+    return record;
+  }
+
+  #addBodies(
+    record: AuditRecord,
+    { level, omitManagedFields = this.#policy().omitManagedFields }: AuditRule,
+    { facts: { request, path }, response }: { facts: RequestFacts; response: ApiResponse },
+  ): void {
+    // A transaction's operations have lines of their own, each at the level of its resource: Secrets may be among them.
+    if (path.type === 'other' || path.subresource === 'proxy' || isTransaction(path)) return;
+    const shown = (value: unknown): unknown => (omitManagedFields ? withoutManagedFields(value) : value);
+    if (request.body.length > 0) record.requestObject = shown(requestObjectOf(request));
+    const isJson = response.headers['content-type']?.toString().startsWith('application/json');
+    if (level !== 'RequestResponse' || !isJson) return;
+    if (Buffer.isBuffer(response.body)) record.responseObject = shown(parsed(response.body));
+    else record.annotations = { ...record.annotations, 'audit.k8s.io/truncated': 'true' };
+  }
+}
+
+/** Streams, watches and followed logs have a line for their start and one for their end. */
+function staysOpen({ verb, path, query }: RequestFacts, { stream, body }: ApiResponse): boolean {
+  if (stream) return true;
+  if (Buffer.isBuffer(body) || path.type === 'other') return false;
+  return verb === 'watch' || (path.subresource === 'log' && flagOf(query, 'follow'));
+}
+
+function isTransaction({ group, resource }: { group: string; resource: string }): boolean {
+  return group === 'gantry.dev' && resource === 'transactions';
+}
+
+function requestObjectOf({ headers, body }: ApiRequest): unknown {
+  return parsed(body, headers['content-type']?.startsWith(protobufMediaType) ? decodeProtobuf : decodeJson);
+}
+
+/** What cannot be decoded, such as the YAML of a server-side apply, is recorded as text. */
+function parsed(body: Buffer, decode: (body: Buffer) => unknown = decodeJson): unknown {
+  try {
+    return decode(body);
+  } catch {
+    return body.toString();
+  }
+}
+
+/** Changes `value`, an object or a list, in place. */
+function withoutManagedFields(value: unknown): unknown {
+  if (!isJsonObject(value)) return value;
+  const { metadata, items } = value;
+  if (isJsonObject(metadata)) delete metadata['managedFields'];
+  if (Array.isArray(items)) for (const item of items) withoutManagedFields(item);
+  return value;
+}

@@ -1,0 +1,51 @@
+/**
+ * Bounds the open connections of a listener without locking anyone out. When the table is full, it accepts the new
+ * connection and closes the oldest one of the source address that has the most.
+ *
+ * Invariant: a protected connection (of a node, a component or an administrator) is never closed to make room.
+ */
+import type { Socket } from 'node:net';
+
+export class ConnectionTable {
+  readonly #limit: number;
+  #total = 0;
+  /** Unprotected connections by source address and port, oldest first. */
+  readonly #byAddress = new Map<string, Map<number, Socket>>();
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /** For each TCP connection, before its TLS handshake. */
+  add(socket: Socket): void {
+    const { remoteAddress: address = '', remotePort: port = 0 } = socket;
+    const sockets = this.#byAddress.get(address) ?? new Map<number, Socket>();
+    this.#byAddress.set(address, sockets.set(port, socket));
+    this.#total++;
+    socket.once('close', () => {
+      this.#total--;
+      if (this.#byAddress.get(address)?.get(port) === socket) this.#forget(address, port);
+    });
+    if (this.#total > this.#limit) this.#evict();
+  }
+
+  /** `socket` may be the TLS socket on top of the one that was added. */
+  protect({ remoteAddress = '', remotePort = 0 }: Socket): void {
+    this.#forget(remoteAddress, remotePort);
+  }
+
+  #forget(address: string, port: number): void {
+    const sockets = this.#byAddress.get(address);
+    sockets?.delete(port);
+    if (sockets?.size === 0) this.#byAddress.delete(address);
+  }
+
+  #evict(): void {
+    let largest: [address: string, sockets: Map<number, Socket>] | undefined;
+    for (const entry of this.#byAddress) if (!largest || entry[1].size > largest[1].size) largest = entry;
+    const [address, sockets] = largest!;
+    const [port, oldest] = sockets.entries().next().value!;
+    this.#forget(address, port);
+    oldest.destroy();
+  }
+}

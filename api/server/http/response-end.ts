@@ -1,0 +1,35 @@
+/** Reports when a response is over, which for watches, logs and streams is long after the handler has returned it. */
+import type { ApiRequest, ApiResponse } from './request.ts';
+
+/** Calls `listener` once: when the body has been sent, the stream has ended, or the client has disconnected. */
+export function onResponseEnd(request: ApiRequest, response: ApiResponse, listener: () => void): void {
+  const { body, stream, messages, onStreamEnd } = response;
+  if ((Buffer.isBuffer(body) && !stream) || request.signal.aborted) {
+    listener();
+    return;
+  }
+  let hasEnded = false;
+  const end = (): void => {
+    if (hasEnded) return;
+    hasEnded = true;
+    request.signal.removeEventListener('abort', end);
+    listener();
+  };
+  // Transports abort the signal after every response, also after a complete one.
+  request.signal.addEventListener('abort', end);
+  if (Buffer.isBuffer(body))
+    response.onStreamEnd = () => {
+      onStreamEnd?.();
+      end();
+    };
+  // Watches rely on the signal alone: a wrapper would cost time for each event and each watcher.
+  else if (messages !== 'lines') response.body = followedBy(body, end);
+}
+
+async function* followedBy(body: AsyncIterable<Buffer>, end: () => void): AsyncGenerator<Buffer> {
+  try {
+    yield* body;
+  } finally {
+    end();
+  }
+}
