@@ -127,7 +127,9 @@ function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string
     .flatMap(({ endpoints }) => endpoints)
     .filter(({ conditions }) => conditions?.ready ?? true)
     .flatMap(({ targetRef }) => {
-      const task = cache.kind(names.Task).get(`${targetRef?.namespace ?? namespace}/${targetRef?.name}`);
+      // Permission to use a Service is no permission to reach the tasks of another namespace.
+      if ((targetRef?.namespace ?? namespace) !== namespace) return [];
+      const task = cache.kind(names.Task).get(`${namespace}/${targetRef?.name}`);
       return task ? [task.parse() as unknown as Task] : [];
     });
 }
