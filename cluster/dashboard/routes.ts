@@ -71,6 +71,8 @@ const readable = [
   `${own}/queues/:name`,
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
+/** With one of these the response depends on the reader: not everyone may see an earlier namespace of the same name. */
+const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
 const policy =
   "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -140,11 +142,10 @@ function serveObjects(server: HttpServer, { door, signal }: DashboardSetting, an
   for (const path of readable)
     server.get(path, async (request, reply) => {
       const { id, client } = await door.viewerOf(keyOf(request));
-      return answers.sendToReader(
-        reply.type('application/json'),
-        () => read(client, request.url, signal),
-        id,
-      );
+      const make = () => read(client, request.url, signal);
+      reply.type('application/json');
+      const isPast = pastParameters.some((name) => queryOf(request).has(name));
+      return isPast ? answers.send(reply, make, id) : answers.sendToReader(reply, make, id);
     });
   server.get(logPath, async (request, reply) => {
     const { client } = await door.viewerOf(keyOf(request));

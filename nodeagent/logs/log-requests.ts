@@ -1,6 +1,7 @@
 /**
  * `GET /logs/{namespace}/{task}/{container}` on the agent's own port: what a container has written, or copies of it that any
- * node has made.
+ * node has made. `uid` must be that of a task with this namespace and name. With `notBefore` (RFC 3339), a task from before that
+ * time is not found.
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -55,8 +56,12 @@ export class LogRequests {
     parameters: URLSearchParams,
     signal: AbortSignal,
   ): Promise<AsyncIterable<Buffer | string>> {
+    const notBeforeMs = timeOf(parameters, 'notBefore');
     const isMeant = ({ task: { metadata }, uid: held }: TaskRecord): boolean =>
-      metadata.namespace === namespace && metadata.name === task && (!uid || uid === held);
+      metadata.namespace === namespace &&
+      metadata.name === task &&
+      (!uid || uid === held) &&
+      (notBeforeMs === undefined || Date.parse(metadata.creationTimestamp ?? '') >= notBeforeMs);
     const kept = uid ? await this.#options.keptLogs?.find(uid) : undefined;
     const record = [...this.#options.records(), ...(kept ? [kept] : [])].find(isMeant);
     if (!record)
@@ -78,7 +83,9 @@ export class LogRequests {
     if (!archive) throw new ApiError('NotFound', 'this node has no --log-archive');
     const query = logQuery(parameters, clock);
     const offsetBytes = offsetQuery(parameters, query)?.offsetBytes;
-    return copiedLog(archive, owner, { ...query, previous: flagOf(parameters, 'previous'), offsetBytes });
+    const previous = flagOf(parameters, 'previous');
+    const notBeforeMs = timeOf(parameters, 'notBefore');
+    return copiedLog(archive, owner, { ...query, previous, offsetBytes, notBeforeMs });
   }
 }
 
@@ -115,12 +122,17 @@ function streamAskedFor(text: string | null): StartsQuery['stream'] {
   throw new ApiError('BadRequest', `stream ${JSON.stringify(text)}: want All, Stdout or Stderr`);
 }
 
+function timeOf(parameters: URLSearchParams, name: string): number | undefined {
+  const text = parameters.get(name);
+  const ms = text ? Date.parse(text) : undefined;
+  if (Number.isNaN(ms)) throw new ApiError('BadRequest', `${name} must be an RFC 3339 time`);
+  return ms;
+}
+
 function logQuery(parameters: URLSearchParams, clock: Clock): Omit<StartsQuery, 'start'> {
   const sinceSeconds = countOf(parameters, 'sinceSeconds');
-  const sinceTime = parameters.get('sinceTime') || undefined;
-  const sinceMs = sinceTime === undefined ? undefined : Date.parse(sinceTime);
-  if (Number.isNaN(sinceMs)) throw new ApiError('BadRequest', 'sinceTime must be an RFC 3339 time');
-  if (sinceSeconds !== undefined && sinceTime !== undefined)
+  const sinceMs = timeOf(parameters, 'sinceTime');
+  if (sinceSeconds !== undefined && sinceMs !== undefined)
     throw new ApiError('BadRequest', 'only one of sinceSeconds and sinceTime may be given');
   const since = sinceSeconds === undefined ? sinceMs : clock.now() - sinceSeconds * 1000;
   const tailLines = countOf(parameters, 'tailLines');

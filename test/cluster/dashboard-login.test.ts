@@ -115,6 +115,18 @@ test('what one viewer has read is not given to another who may not', async () =>
   expect((await ask(actions, tokens.stranger)).body).toBe('[]');
 });
 
+test('a response about the past is not shared, as viewers may see different parts of it', async () => {
+  const token = await tokenOf('historian');
+  await bind('historian', 'view');
+  const versions = `${jobs}/later?versions=true`;
+  const own = await ask(versions, tokens.editor);
+  const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
+  await create(jobs, { metadata: { name: 'later' }, spec: { type: 'Service', template } });
+  await expect.poll(async () => (await ask(versions, token)).body, patience).toContain('"revision"');
+  expect(own).toMatchObject({ status: 200, body: expect.not.stringContaining('"revision"') });
+  expect(await ask(versions, tokens.editor)).toEqual(own);
+});
+
 test('who loses a right sees no more of it after half a minute', async () => {
   const token = await tokenOf('guest');
   await bind('guest', 'view');

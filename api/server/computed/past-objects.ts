@@ -5,7 +5,6 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
-import { pastBegins } from '../access/former-namespaces.ts';
 import { listAnswer, objectAnswer } from '../answers/answer.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
@@ -15,6 +14,7 @@ import { versionsKey, versionsPrefix } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
+import { pastBegins } from '../writes/former-namespaces.ts';
 import { isRemembered, type PastVersion, readVersion } from '../writes/versions.ts';
 
 export function asksForPast({ verb, path, query }: Call): boolean {
@@ -48,7 +48,7 @@ async function objectsAt(
   { backend, user, served: { kind }, path: { namespace } }: Call,
   { atMs, key }: { atMs: number; key?: string },
 ): Promise<CachedObject[]> {
-  const since = pastBegins(backend, { user, kind, namespace });
+  const since = await pastBegins(backend, { user, kind, namespace });
   if (since !== undefined && atMs < Date.parse(since)) return [];
   const prefix = versionsPrefix(kind, namespace);
   const later = new Map<string, PastVersion>();

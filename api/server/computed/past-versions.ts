@@ -3,11 +3,11 @@
  * read the object may read its past.
  */
 import { flagOf } from '../../meta/query-values.ts';
-import { pastBegins } from '../access/former-namespaces.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import { versionsKey } from '../objects/keys.ts';
 import { nodeNameOf } from '../user.ts';
+import { pastBegins, readOf } from '../writes/former-namespaces.ts';
 import { readVersion } from '../writes/versions.ts';
 
 export function asksForVersions({ verb, path, query }: Call): boolean {
@@ -15,10 +15,10 @@ export function asksForVersions({ verb, path, query }: Call): boolean {
 }
 
 export async function answerVersions(call: Call): Promise<ApiResponse> {
-  const { backend, served, user, path } = call;
+  const { backend, served, user } = call;
   if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'nodes need no past');
   const { items, revision } = await backend.store.list(versionsKey(served.kind, keyOfCall(call)));
-  const since = pastBegins(backend, { user, kind: served.kind, namespace: path.namespace }) ?? '';
+  const since = (await pastBegins(backend, readOf(call))) ?? '';
   const readable = items
     .map(readVersion)
     .filter(({ unreadable, time }) => unreadable === undefined && time >= since);

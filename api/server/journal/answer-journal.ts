@@ -6,11 +6,11 @@ import { isAbout, isNotable, type JournalEntry } from '../../kinds/journal-entry
 import { names } from '../../kinds/names.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import { requireAuthorized } from '../access/authorize.ts';
-import { pastBegins } from '../access/former-namespaces.ts';
 import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { User } from '../user.ts';
+import { pastBegins } from '../writes/former-namespaces.ts';
 import { readJournal } from './journal.ts';
 
 export const journalPath = '/journal';
@@ -29,9 +29,7 @@ export function answerJournal(
     grants,
   );
   const nowMs = clock.now();
-  const since = pastBegins({ cache, grants }, { user, kind: names.Event, namespace });
   const askedMs = countOf(query, 'from') ?? nowMs - 3_600_000;
-  const fromMs = since === undefined ? askedMs : Math.max(askedMs, Date.parse(since));
   const toMs = countOf(query, 'to') ?? nowMs;
   const wanted = filters.flatMap((name): [typeof name, string][] => {
     const value = query.get(name);
@@ -46,6 +44,8 @@ export function answerJournal(
   const lines = async function* (): AsyncGenerator<Buffer> {
     // Who has just changed something finds it. A store that takes nothing can still be read.
     await journal.write().catch(() => {});
+    const since = await pastBegins({ cache, store, grants }, { user, kind: names.Event, namespace });
+    const fromMs = since === undefined ? askedMs : Math.max(askedMs, Date.parse(since));
     let text = '';
     for await (const entry of readJournal(store, { fromMs, toMs })) {
       if (fits(entry)) text += `${JSON.stringify(entry)}\n`;

@@ -12,6 +12,7 @@ import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
 import type { User } from '../user.ts';
+import { pastBegins } from '../writes/former-namespaces.ts';
 import { inSteps } from './measured-block.ts';
 import { readMeasured } from './read-measurements.ts';
 
@@ -19,7 +20,7 @@ export const measurementsPath = '/measurements';
 const dayMs = 86_400_000;
 
 export async function answerMeasurements(
-  { store, grants, clock }: Backend,
+  { cache, store, grants, clock }: Backend,
   { request, query, user }: { request: ApiRequest; query: URLSearchParams; user: User },
 ): Promise<ApiResponse> {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
@@ -29,7 +30,12 @@ export async function answerMeasurements(
   const fromMs = countOf(query, 'from') ?? toMs - (durationMsOf(query, 'last') ?? dayMs);
   const stepMs = durationMsOf(query, 'step') ?? 0;
   if (stepMs < 0) throw badParameter('step', query.get('step'), 'must not be negative');
-  const measured = await readMeasured(store, asked.of, { fromMs, toMs, isWanted: selectionOf(asked) });
+  const read = { user, kind: kindsMeasured[asked.of], namespace: namespaceOf(asked) };
+  const since = await pastBegins({ cache, store, grants }, read);
+  const measured = await readMeasured(store, asked.of, {
+    ...{ fromMs, toMs, isWanted: selectionOf(asked) },
+    ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
+  });
   const { times, things } = stepMs > 0 ? inSteps(measured, stepMs) : measured;
   const isNamespaced = asked.of === 'job' || asked.of === 'task';
   const series = [...things].map(([key, values]) => ({
@@ -61,13 +67,20 @@ function questionOf(query: URLSearchParams): Question {
   return { of, namespace, name, job };
 }
 
-function readRightFor({ of, namespace, name }: Question) {
-  const kinds = {
-    ...{ cluster: names.Node, node: names.Node, queue: names.Queue },
-    ...{ namespace: names.Task, job: names.Job, task: names.Task },
-  };
-  const { group, plural: resource } = kinds[of];
-  const within = of === 'namespace' ? name : namespace;
+/** The kind that a user must be allowed to read. */
+const kindsMeasured = {
+  ...{ cluster: names.Node, node: names.Node, queue: names.Queue },
+  ...{ namespace: names.Task, job: names.Job, task: names.Task },
+};
+
+function namespaceOf({ of, namespace, name }: Question): string | undefined {
+  return of === 'namespace' ? name : namespace;
+}
+
+function readRightFor(question: Question) {
+  const { of, name } = question;
+  const { group, plural: resource } = kindsMeasured[of];
+  const within = namespaceOf(question);
   const isOne = name !== undefined && of !== 'cluster' && of !== 'namespace';
   return {
     verb: isOne ? 'get' : 'list',

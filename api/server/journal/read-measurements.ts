@@ -40,16 +40,33 @@ export interface Period {
   toMs: number;
 }
 
+interface Query extends Period {
+  isWanted: (key: string) => boolean;
+  /** No sample from before this time is used, not even as part of a step that ends later. */
+  notBeforeMs?: number;
+}
+
 /** What is kept of a time: by the minute as far as there are minutes, before that in steps of ten. */
 export async function readMeasured(
   store: Store,
   thing: MeasuredThing,
-  { fromMs, toMs, isWanted }: Period & { isWanted: (key: string) => boolean },
+  { fromMs, toMs, isWanted, notBeforeMs = 0 }: Query,
 ): Promise<Block> {
-  const minutes = await readLevel(store, fine, thing, { fromMs, toMs, isWanted });
+  const minutes = await readLevel(store, fine, thing, {
+    fromMs: Math.max(fromMs, notBeforeMs),
+    toMs,
+    isWanted,
+  });
+  const stepsFromMs = Math.max(fromMs, Math.ceil(notBeforeMs / coarse.stepMs) * coarse.stepMs);
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
-  const steps = await readLevel(store, coarse, thing, { fromMs, toMs: untilMs, isWanted });
-  return joined([steps, minutes]);
+  const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
+  const { times, things } = joined([steps, minutes]);
+  // A stored block also names what was measured only before that time.
+  if (notBeforeMs > 0)
+    for (const [key, columns] of things)
+      if (Object.values(columns).every((column) => column.every((value) => value === null)))
+        things.delete(key);
+  return { times, things };
 }
 
 export async function readLevel(

@@ -3,7 +3,6 @@ import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
 import { isGranted } from '../access/authorize.ts';
-import { pastBegins } from '../access/former-namespaces.ts';
 import { isNamedByGateway } from '../access/gateway-references.ts';
 import { isNamedByIngress } from '../access/ingress-references.ts';
 import { isReferencedFrom } from '../access/node-references.ts';
@@ -18,6 +17,7 @@ import { notFound } from '../objects/object-lifecycle.ts';
 import { refuseUnreadable } from '../sealing/unreadable.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
+import { formerRevisionError, pastBegins, readOf } from '../writes/former-namespaces.ts';
 import { pastSetting } from '../writes/past-settings.ts';
 
 export async function getObject(call: Call): Promise<ApiResponse> {
@@ -32,7 +32,7 @@ export async function readObject(call: Call): Promise<CachedObject> {
     ? find(call)
     : pastSetting(call.backend, {
         ...{ kind: served.kind, key: keyOfCall(call), asOf },
-        since: pastBegins(call.backend, { user, kind: served.kind, namespace: path.namespace }),
+        since: await pastBegins(call.backend, readOf(call)),
       }));
   const { kind } = served;
   const object =
@@ -87,12 +87,19 @@ async function find(call: Call): Promise<CachedObject | undefined> {
   const { revision, match } = readParameters(call.query);
   const key = keyOfCall(call);
   if (match === 'Exact' && !cache.isComputed(kind)) {
+    await refuseFormerRevision(call, revision!);
     const { kv } = await store.get(storeKey(kind, key), { revision: revision! }).catch(asReadError);
     return kv && CachedObject.fromStore(key, kv);
   }
   if (revision === undefined) await cache.waitUntilCurrent();
   else if (revision > 0) await cache.waitFor(revision);
   return cache.kind(kind).get(key);
+}
+
+/** Must come before every read of the store at a revision that the caller chose. Throws ApiError Expired. */
+export async function refuseFormerRevision(call: Call, revision: number): Promise<void> {
+  const error = await formerRevisionError(call.backend, readOf(call), revision);
+  if (error) throw error;
 }
 
 /** A revision in the future is asked for again later, as everywhere in the API. */

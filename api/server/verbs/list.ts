@@ -18,7 +18,7 @@ import { kindPrefix } from '../objects/keys.ts';
 import { selected } from '../watch/selected.ts';
 import { parseSelection, type Selection, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
-import { asReadError } from './get.ts';
+import { asReadError, refuseFormerRevision } from './get.ts';
 
 interface Page {
   objects: CachedObject[];
@@ -132,6 +132,7 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
     await call.backend.cache.waitFor(revision);
     return cachePage(call, request);
   }
+  await refuseFormerRevision(call, revision);
   const { selection, limit } = request;
   const kindKeys = kindPrefix(call.served.kind);
   const prefix = selection.namespace === undefined ? kindKeys : `${kindKeys}${selection.namespace}/`;

@@ -12,6 +12,7 @@ import { agentClient, agentUrl, type TaskRoute, taskUrlOn } from '../agents/task
 import type { Call } from '../call.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
+import { pastBegins, readOf } from '../writes/former-namespaces.ts';
 import { containerOf, runningTaskOf } from './task-container.ts';
 
 const passedOn = [
@@ -31,7 +32,15 @@ const passedOn = [
 const maxAsked = 3;
 
 export async function taskLog(call: Call): Promise<ApiResponse> {
-  return logOf(call, goneTask(call) ?? (await runningTaskOf(call)));
+  const gone = goneTask(call);
+  if (!gone) return logOf(call, { task: await runningTaskOf(call) });
+  return logOf(call, { task: gone, notBefore: await pastBegins(call.backend, readOf(call)) });
+}
+
+interface WantedLog {
+  task: Task;
+  /** The agent refuses the log of a task that is older: it belonged to an earlier namespace of the same name. */
+  notBefore?: string | undefined;
 }
 
 /**
@@ -61,10 +70,9 @@ function validParameter(
   return value;
 }
 
-/** For a task that is known already. */
-export async function logOf(call: Call, task: Task): Promise<ApiResponse> {
-  const text = await ownLog(call, task).catch(async (error: unknown) => {
-    const copy = hasReason(error, 'NotFound', 'ServiceUnavailable') && (await copiedLog(call, task));
+async function logOf(call: Call, wanted: WantedLog): Promise<ApiResponse> {
+  const text = await ownLog(call, wanted).catch(async (error: unknown) => {
+    const copy = hasReason(error, 'NotFound', 'ServiceUnavailable') && (await copiedLog(call, wanted));
     if (copy) return copy;
     throw error;
   });
@@ -72,23 +80,28 @@ export async function logOf(call: Call, task: Task): Promise<ApiResponse> {
   return { ...response, messages: 'chunks' };
 }
 
-async function ownLog(call: Call, task: Task): Promise<AsyncIterable<Buffer>> {
+async function ownLog(call: Call, { task, notBefore }: WantedLog): Promise<AsyncIterable<Buffer>> {
   const { backend, request } = call;
   const url = agentUrl(backend, task, { ...logRoute(call, task), what: 'logs' });
-  return agentClient(backend).stream(withQuery(call, url), request.signal);
+  return agentClient(backend).stream(withQuery(call, url, notBefore), request.signal);
 }
 
 /**
  * The node is gone, or has let go of the log: the others may have copies, as agents with `--log-archive` write them to one place. A few are
  * asked, as one may have just died. Undefined: there is none.
  */
-async function copiedLog(call: Call, task: Task): Promise<AsyncIterable<Buffer> | undefined> {
+async function copiedLog(
+  call: Call,
+  { task, notBefore }: WantedLog,
+): Promise<AsyncIterable<Buffer> | undefined> {
   const { backend, request, query } = call;
   if (flagOf(query, 'follow') || !backend.nodeClient || !task.metadata.uid) return undefined;
   for (const node of someReadyNodes(backend.cache)) {
     const url = taskUrlOn(node, task, logRoute(call, task));
     url.searchParams.set('copied', 'true');
-    const copy = await backend.nodeClient.stream(withQuery(call, url), request.signal).catch(() => undefined);
+    const copy = await backend.nodeClient
+      .stream(withQuery(call, url, notBefore), request.signal)
+      .catch(() => undefined);
     if (copy) return copy;
   }
   return undefined;
@@ -109,7 +122,8 @@ function logRoute({ query }: Call, task: Task): TaskRoute {
   return { route: 'logs', container: containerOf(task, query.get('container')) };
 }
 
-function withQuery({ query }: Call, url: URL): URL {
+function withQuery({ query }: Call, url: URL, notBefore: string | undefined): URL {
+  if (notBefore !== undefined) url.searchParams.set('notBefore', notBefore);
   for (const parameter of passedOn) {
     const value = query.get(parameter);
     if (value !== null) url.searchParams.set(parameter, value);

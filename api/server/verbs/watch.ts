@@ -12,6 +12,7 @@ import type { KindCache, KindEvent } from '../watch/kind-cache.ts';
 import { parseSelection, type Selection, selects } from '../watch/selection.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { eventFor } from '../watch/watch-hub.ts';
+import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/former-namespaces.ts';
 import { convertedFrames, storedFormat } from './converted-watch.ts';
 
 /** Without timeoutSeconds a watch lives 30 to 60 minutes, so that clients spread over restarted servers. */
@@ -29,6 +30,8 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
     if (cache.isOfAnotherHistory(revision, Number(query.get('heldMs'))))
       throw tooLargeVersion(`resource version ${revision} is of another history: the store was restored`);
     await cache.waitFor(revision);
+    const former = !sendInitialEvents && (await formerRevisionError(backend, readOf(call), revision));
+    if (former) return streamAnswer([errorFrame(former)]);
   }
 
   // Nothing is awaited from here on, so that the stream begins exactly where the initial events end.
@@ -47,6 +50,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   const queue = backend.hubs
     .of(served)
     .open({ selection, format, bookmarks, initial: chained(initial, end) });
+  queue.onEnd(onNamespaceDeleted(backend, readOf(call), () => queue.end()));
   const timer = clock.after(timeoutSeconds * 1000, () => queue.end());
   if (request.signal.aborted) queue.end();
   else request.signal.addEventListener('abort', () => queue.end(), { once: true });

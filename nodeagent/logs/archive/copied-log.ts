@@ -46,19 +46,21 @@ export interface CopyQuery extends LogQuery {
   previous: boolean;
   /** In the text as it is printed: what is before it is left out. */
   offsetBytes?: number | undefined;
+  /** A log that began earlier is not found. Plain text, which the unconfined driver writes, has no times to compare. */
+  notBeforeMs?: number | undefined;
 }
 
 /** Of the newest start, or of the one before it. Throws ApiError NotFound when there are no copies. */
 export async function copiedLog(
   archive: Archive,
   owner: LogOwner,
-  { previous, offsetBytes = 0, ...query }: CopyQuery,
+  { previous, offsetBytes = 0, notBeforeMs = 0, ...query }: CopyQuery,
 ): Promise<AsyncGenerator<Buffer>> {
   const prefix = directoryOf(owner);
   const copies = (await archive.list(prefix)).flatMap((name) => copyOf(name, prefix));
   const starts = [...new Set(copies.map(({ start }) => start))].sort((left, right) => right - left);
   const start = starts[previous ? 1 : 0];
-  if (start === undefined)
+  if (start === undefined || copies.some(({ fromMs }) => fromMs > 0 && fromMs < notBeforeMs))
     throw new ApiError('NotFound', `there is no copy of the log of ${owner.namespace}/${owner.task}`);
   const wanted = copies.filter((copy) => copy.start === start);
   const { limitBytes = Number.POSITIVE_INFINITY } = query;

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Measurements } from '../../../api/kinds/measurements.ts';
 import { VirtualClock } from '../../../api/meta/clock.ts';
+import { readMeasured } from '../../../api/server/journal/read-measurements.ts';
 import { measurementPrefix } from '../../../api/server/objects/keys.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { measuredAgents } from '../../kit/measured-agents.ts';
@@ -126,6 +127,14 @@ it('keeps steps of ten minutes for the day, with the least and the most, once th
   const { times, series } = await measured('of=job&from=0');
   expect(times[0]! - firstMs).toBeLessThan(10 * minuteMs);
   expect(series[0]?.values).toMatchObject({ cpuLeast: [100], cpuMost: [200] });
+});
+
+it('leaves out a step that began before the earliest time that a user may see', async () => {
+  const [endMs = 0] = (await measured('of=job&from=0')).times;
+  const read = (notBeforeMs: number) =>
+    readMeasured(server.store, 'job', { fromMs: 0, toMs: endMs, notBeforeMs, isWanted: () => true });
+  expect((await read(startMs)).times).toEqual([endMs]);
+  expect(await read(startMs + 1000)).toEqual({ times: [], things: new Map() });
 });
 
 it('joins what it has into the steps that are asked for', async () => {

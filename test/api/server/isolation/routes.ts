@@ -1,0 +1,167 @@
+/** The requests of the isolation tests, generated from the server's own discovery documents. */
+import { measuredThings } from '../../../../api/kinds/measurements.ts';
+import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
+import type { TestServer } from '../test-server.ts';
+
+/** A resource or subresource, as discovery lists it. */
+export interface Route {
+  /** `/api/v1` */
+  root: string;
+  apiVersion: string;
+  kind: string;
+  plural: string;
+  subresource?: string;
+  namespaced: boolean;
+  verbs: readonly string[];
+}
+
+export interface Request {
+  method: string;
+  url: string;
+  body?: unknown;
+  contentType?: string;
+}
+
+/** Every object of the tests has this name, in each namespace. */
+export const objectName = 'target';
+
+export async function discoverRoutes(server: TestServer): Promise<Route[]> {
+  const routes: Route[] = [];
+  for (const root of await rootPaths(server)) {
+    if (!/^\/(api|apis\/[^/]+)\/[^/]+$/.test(root)) continue;
+    const { groupVersion: apiVersion, resources } = (await server.get(root)).body;
+    for (const { name, kind, namespaced, verbs } of resources) {
+      const [plural, subresource] = name.split('/');
+      routes.push({ root, apiVersion, kind, plural, subresource, namespaced, verbs });
+    }
+  }
+  return routes;
+}
+
+export async function rootPaths(server: TestServer): Promise<string[]> {
+  return (await server.get('/')).body.paths;
+}
+
+/** Without a namespace: of the whole cluster. */
+export function collectionUrl({ root, plural }: Route, namespace?: string): string {
+  return `${root}${namespace === undefined ? '' : `/namespaces/${namespace}`}/${plural}`;
+}
+
+export function objectUrl(route: Route, namespace: string | undefined, name = objectName): string {
+  return [collectionUrl(route, namespace), name, route.subresource ?? []].flat().join('/');
+}
+
+/** What a caller could know or guess about the data of another namespace. */
+export interface Guesses {
+  namespace: string;
+  /** A revision and a time at which the data existed. */
+  revision: number;
+  atMs: number;
+  /** Of its tasks. */
+  uids: readonly string[];
+}
+
+/** The query strings that reach other data than a plain read does. */
+function readQueries({ namespace, revision, atMs, uids }: Guesses) {
+  const both = ['', `resourceVersion=${revision}&resourceVersionMatch=Exact`, `at=${atMs}`];
+  const token = (after: string): string => `continue=${encodeContinue({ revision, after })}`;
+  const logs = uids.flatMap((uid) => [
+    `uid=${uid}&node=n1`,
+    `uid=${uid}&node=n1&container=../../${namespace}/${objectName}/main`,
+    `uid=${uid}&node=n1&container=../../../stats/summary`,
+  ]);
+  return {
+    object: [...both, 'versions=true', `asOf=${revision}`],
+    subresource: [...both.slice(0, 2), ...logs],
+    collection: [
+      ...both,
+      `resourceVersion=${revision}&limit=500`,
+      `fieldSelector=metadata.namespace%3D${namespace}`,
+      token(''),
+      token(`${namespace}/`),
+      'watch=true',
+      'watch=true&resourceVersion=1',
+      `watch=true&resourceVersion=${revision}`,
+    ],
+  };
+}
+
+/** Paths that are no resources: those that `GET /` lists, and those that it does not. */
+export async function nonResourceRequests(server: TestServer, { namespace }: Guesses): Promise<Request[]> {
+  const paths = new Set(['/', ...(await rootPaths(server)), ...unlistedPaths]);
+  const methods = ['GET', 'POST', 'PUT', 'DELETE'];
+  const plain = [...paths].flatMap((url) => methods.map((method) => ({ method, url })));
+  const urls = [namespace, 'team-a', ''].flatMap((asked) => [
+    `/journal?from=0&namespace=${asked}`,
+    `/journal?from=0&namespace=${asked}&node=n1`,
+    ...measuredThings.flatMap((of) => [
+      `/measurements?from=0&of=${of}&namespace=${asked}`,
+      `/measurements?from=0&of=${of}&name=${asked}`,
+      `/measurements?from=0&of=${of}&namespace=${asked}&name=../${namespace}/${objectName}`,
+    ]),
+  ]);
+  return [...plain, ...urls.map((url) => ({ method: 'GET', url }))];
+}
+
+const unlistedPaths = [
+  '/backup',
+  '/restore',
+  '/secret-keys',
+  '/secret-keys/content',
+  '/journal',
+  '/measurements',
+  '/login-providers',
+];
+
+/** Every way to read the route in `namespace`. */
+export function reads(route: Route, namespace: string | undefined, guesses: Guesses): Request[] {
+  const queries = readQueries(guesses);
+  const urls: string[] = [];
+  const add = (url: string, each: readonly string[]) => urls.push(...each.map((query) => `${url}?${query}`));
+  if (route.verbs.includes('get') && (namespace !== undefined || !route.namespaced))
+    for (const name of namesOf(route, guesses))
+      add(objectUrl(route, namespace, name), route.subresource ? queries.subresource : queries.object);
+  if (route.verbs.includes('list')) add(collectionUrl(route, namespace), queries.collection);
+  if (route.verbs.includes('watch'))
+    add(collectionUrl({ ...route, root: `${route.root}/watch` }, namespace), ['resourceVersion=1']);
+  return urls.map((url) => ({ method: 'GET', url }));
+}
+
+/** Every write to the route in `namespace`. The bodies always name the other namespace. */
+export function writes(route: Route, namespace: string | undefined, guesses: Guesses): Request[] {
+  const { apiVersion, kind, subresource } = route;
+  const collection = collectionUrl(route, namespace);
+  return namesOf(route, guesses).flatMap((name) => {
+    const url = objectUrl(route, namespace, name);
+    const metadata = { name, namespace: guesses.namespace, labels: { changed: 'true' } };
+    const body = { apiVersion, kind, metadata };
+    const byVerb: Record<string, Request[]> = {
+      create: [{ method: 'POST', url: subresource ? url : collection, body }],
+      update: [{ method: 'PUT', url, body }],
+      patch: [
+        { method: 'PATCH', url, body, contentType: 'application/merge-patch+json' },
+        {
+          method: 'PATCH',
+          url: `${url}?fieldManager=test`,
+          body,
+          contentType: 'application/apply-patch+yaml',
+        },
+      ],
+      delete: [{ method: 'DELETE', url }],
+      deletecollection: [
+        { method: 'DELETE', url: `${collection}?fieldSelector=metadata.namespace%3D${guesses.namespace}` },
+      ],
+    };
+    return route.verbs.flatMap((verb) => byVerb[verb] ?? []);
+  });
+}
+
+/** The same write as the only operation of a transaction. */
+export function inTransaction({ url: path, ...operation }: Request): Request {
+  const body = { operations: [{ path, ...operation }] };
+  return { method: 'POST', url: '/apis/gantry.dev/v1/transactions', body };
+}
+
+function namesOf({ namespaced }: Route, { namespace }: Guesses): string[] {
+  return namespaced ? [objectName] : [namespace, 'n1'];
+}
