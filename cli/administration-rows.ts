@@ -1,5 +1,6 @@
 /** Rows of the command table: the cluster's data as a file, and who gets in. */
 import type { CommandRow } from './command.ts';
+import { directoryFlags } from './local-cluster-rows.ts';
 
 const providerFlags = [
   { flags: '--issuer-url <url>', description: 'the OpenID Connect provider' },
@@ -60,6 +61,32 @@ export const administrationRows: readonly CommandRow[] = [
       "print the certificate of the cluster's own authority for ways in, for browsers and other clients to trust",
     examples: '  gantry certificate root > root.crt\n  curl --cacert root.crt https://shop.example/',
     load: async () => (await import('./commands/certificate.ts')).root,
+  },
+  {
+    name: 'certificate revoke',
+    arguments: '[file...]',
+    summary: 'revoke the client certificate in a kubeconfig or certificate file, or all those of a user',
+    flags: [
+      {
+        flags: '--user <name>',
+        description: 'revoke all certificates of this user that were issued until now; may be repeated',
+        repeatable: true,
+      },
+      { flags: '--force', description: 'also the certificate that this command or a component uses' },
+    ],
+    examples: '  gantry certificate revoke anna.kubeconfig\n  gantry certificate revoke --user anna',
+    load: async () => (await import('./commands/revoke.ts')).revoke,
+  },
+  {
+    name: 'certificate revoked',
+    summary: 'list the revoked client certificates',
+    load: async () => (await import('./commands/revoke.ts')).listRevoked,
+  },
+  {
+    name: 'certificate renew-admin',
+    summary: 'issue a new administrator certificate with the CA of this server or local cluster',
+    flags: directoryFlags,
+    load: async () => (await import('./commands/certificate.ts')).renewAdmin,
   },
   {
     name: 'kubeconfig',

@@ -70,6 +70,7 @@ export async function sessionWith(
     discovery,
     server: config.server,
     cluster: addressOf(config),
+    clientCertificate: config.clientCertificate,
     ...(config.context === undefined ? {} : { contextName: config.context }),
     namespace: config.namespace,
     async openStream(path) {

@@ -117,7 +117,7 @@ const machineFlags: readonly CommandFlag[] = [
   { flags: '--wait <duration>', description: 'how long to wait until all is ready', default: '60s' },
   { flags: '--foreground', description: 'run until Ctrl-C, instead of in the background; tasks run on' },
 ];
-const directoryFlags: readonly CommandFlag[] = [
+export const directoryFlags: readonly CommandFlag[] = [
   {
     flags: '--config-dir <dir>',
     description: 'who this machine is: certificates, kubeconfigs',

@@ -24,7 +24,7 @@ const groups: Record<string, string> = {
   rollout: 'follow the update of jobs, or have their tasks made anew',
   set: 'change the containers of jobs',
   top: 'show the CPU and memory that nodes and tasks use',
-  certificate: 'show the authority that signs for ways in',
+  certificate: 'revoke client certificates, rotate the cluster CA, and show the CA of Ingresses',
   token: 'make the tokens that machines join the cluster with',
   config: 'show and choose kubeconfig contexts',
   store: 'move the data of a cluster to another store',

@@ -21,6 +21,8 @@ export interface Session {
   server: string;
   /** How it is reached, whoever asks. */
   cluster: ClusterAddress;
+  /** PEM of the certificate that the client authenticates with, if it has one. */
+  clientCertificate?: string | undefined;
   /** Of the kubeconfig; absent inside a task. */
   contextName?: string;
   /** Opens a stream to a running task; ends with `CommandContext.signal`. */

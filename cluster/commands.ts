@@ -17,10 +17,12 @@ import {
 } from './chosen-cluster.ts';
 import { type ClusterHome, clusterHome } from './cluster-home.ts';
 import { showControlPlane } from './control-plane-status.ts';
+import { renewAdmin as renewAdminIn } from './credentials/renew-admin.ts';
 import type { DashboardOptions } from './dashboard/dashboard.ts';
 import { down as downCluster } from './down.ts';
 import { ReservedPorts } from './machine/ports.ts';
-import type { DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
+import { homeOfFlags } from './machines/machine-home.ts';
+import type { DirectoryFlags, DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
 import { PartFailure } from './readiness.ts';
 import { status as clusterStatus } from './status.ts';
 import { up as upCluster } from './up.ts';
@@ -110,6 +112,13 @@ export async function up(given: Given<UpOptions>, output: Output): Promise<numbe
 export async function down(given: Given<DownOptions>, output: Output): Promise<number> {
   const options = await existing(given);
   return downCluster(options, { home: homeOf(options.name), clock: systemClock, output });
+}
+
+/** Of this server; on another machine, or with `--name` or `--context`, of a local cluster. */
+export function renewAdmin(given: Given<DirectoryFlags & { name: string }>, output: Output): Promise<number> {
+  const isLocal = given.name !== undefined || given.context !== undefined;
+  const local = async (): Promise<ClusterHome> => homeOf((await existing(given)).name);
+  return renewAdminIn({ machine: isLocal ? undefined : homeOfFlags(given), local }, output);
 }
 
 /** Of a local cluster; without one, or with another context, of the cluster that the kubeconfig leads to. */

@@ -3,6 +3,7 @@
  * that the machine shuts down: then tasks are stopped in order first.
  */
 import { fileURLToPath } from 'node:url';
+import { Revocations } from '../api/kinds/access/revocations.ts';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
 import { systemClock } from '../api/meta/clock.ts';
@@ -13,6 +14,7 @@ import { connect } from '../client/http-client.ts';
 import { runProcess, terminated } from '../client/process-life.ts';
 import { NodeAgent } from './agent.ts';
 import { allocatable } from './allocatable.ts';
+import { CredentialsWatch } from './credentials/credentials-watch.ts';
 import { NodeShutdown } from './eviction/node-shutdown.ts';
 import { Executors } from './executors/executors.ts';
 import { MessageRequests } from './executors/message-requests.ts';
@@ -171,7 +173,15 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
     ...{ runtime, images, resources, executors },
     ...{ keptLogs, archive },
   });
+  const credentials = await CredentialsWatch.open({
+    client,
+    directory: flags.rootDirectory,
+    clock: systemClock,
+    logger,
+  });
+  credentials.follow((data) => server.revoke(new Revocations(data)));
   const renewals = [
+    credentials,
     serving.follow(server, { clock: systemClock, logger }),
     ...(flags.rotateCertificates ? rotation(base, systemClock) : []),
   ];

@@ -14,8 +14,10 @@ import type { IncomingMessage } from 'node:http';
 import type { Server } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
+import { Revocations, revokedMessage } from '../api/kinds/access/revocations.ts';
 import { isDigest } from '../api/kinds/nodes/image-digest.ts';
 import { ApiError } from '../api/meta/api-error.ts';
+import { ClientConnections, certificateOf } from '../api/meta/certificates/client-connections.ts';
 import type { Logger } from '../api/meta/logger.ts';
 import { refusalText } from '../api/meta/streams/stream-requests.ts';
 import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/transport/http-server.ts';
@@ -46,13 +48,16 @@ const apiServerPaths = /^\/(healthz|metrics|stats|logs|messages)([/?]|$)/;
 export class AgentServer {
   readonly #options: AgentServerOptions;
   readonly #server: HttpServer;
+  readonly #connections = new ClientConnections();
+  #revocations = new Revocations();
 
   constructor(options: AgentServerOptions) {
     this.#options = options;
     const { parts, streams, logger } = options;
     const tls = { ...options.tls, requestCert: true, rejectUnauthorized: true, minVersion };
     // Archives of images come as slowly as they come.
-    this.#server = httpServer({ admit, tls, requestTimeoutMs: 0, logger });
+    this.#server = httpServer({ admit: (request) => this.#admit(request), tls, requestTimeoutMs: 0, logger });
+    this.#connections.track(this.#server.server as unknown as Server);
     // Parts read what is sent to them as it comes.
     this.#server.removeAllContentTypeParsers();
     this.#server.addContentTypeParser('*', (_request, _payload, done) => done(null));
@@ -61,7 +66,18 @@ export class AgentServer {
     });
     for (const part of [new LogRequests(options), ...parts]) part.serve(this.#server);
     this.#serveFigures();
-    if (streams) onUpgrade(this.#server, (request, socket, head) => upgrade(streams, request, socket, head));
+    if (streams)
+      onUpgrade(this.#server, (request, socket, head) => {
+        const refusal = this.#refusalIfRevoked(request);
+        if (refusal) socket.end(refusalText(refusal));
+        else upgrade(streams, request, socket, head);
+      });
+  }
+
+  /** Refuses these certificates from now on, and closes the connections that they have open. */
+  revoke(revocations: Revocations): void {
+    this.#revocations = revocations;
+    this.#connections.closeWhere((certificate) => revocations.of(certificate) !== undefined);
   }
 
   /** For new connections. Throws when certificate and key do not belong together; then nothing has changed. */
@@ -77,6 +93,18 @@ export class AgentServer {
   async close(): Promise<void> {
     await this.#options.streams?.close();
     await this.#server.close();
+  }
+
+  #admit(request: IncomingMessage): void {
+    const refusal = this.#refusalIfRevoked(request);
+    if (refusal) throw refusal;
+    admit(request);
+  }
+
+  #refusalIfRevoked({ socket }: IncomingMessage): ApiError | undefined {
+    const certificate = certificateOf(socket as TLSSocket);
+    const revocation = certificate && this.#revocations.of(certificate);
+    return revocation && new ApiError('Unauthorized', revokedMessage(revocation));
   }
 
   #serveFigures(): void {

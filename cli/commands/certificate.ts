@@ -1,7 +1,8 @@
-/** `gantry certificate`: by what clients trust the ways in. */
+/** `gantry certificate`: the CA of Ingresses and Gateways, and the commands that `cluster/credentials` implements. */
 import { ownAuthority } from '../../api/kinds/foreign/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { DirectoryFlags } from '../../cluster/options.ts';
 import type { CommandFunction } from '../command.ts';
 
 export const root: CommandFunction<object> = async (context) => {
@@ -17,3 +18,6 @@ export const root: CommandFunction<object> = async (context) => {
   context.io.out(certificate);
   return 0;
 };
+
+export const renewAdmin: CommandFunction<DirectoryFlags> = async (context, _args, flags) =>
+  (await context.localCluster()).renewAdmin(flags, context.io);

@@ -5,8 +5,10 @@
  * comments too, stays as it was. A file that does not parse is never written to.
  */
 import { createPrivateKey } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import type { Document, YAMLMap, YAMLSeq } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { commonNameOf, readCertificate } from '../../api/meta/certificates/certificate.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import {
   type Kubeconfig,
@@ -67,6 +69,33 @@ export async function mergeContext(path: string, name: string, config: ClusterCo
     document.set('current-context', name);
     return true;
   });
+}
+
+/**
+ * Replaces the CA and the client certificate of what `mergeContext` wrote for the same server and user. The current context and
+ * all other entries stay. Returns whether the file has such entries.
+ */
+export async function refreshCredentials(path: string, config: ClusterConfig): Promise<boolean> {
+  const { server, clientCertificate = '' } = config;
+  const ownerOf = (pem: string | Buffer): string => commonNameOf(readCertificate(pem));
+  let isThere = false;
+  if (!existsSync(path)) return false;
+  await editKubeconfig(path, (document, yaml) => {
+    const before = document.toString();
+    for (const cluster of entriesOf(document, yaml, 'clusters')?.items ?? []) {
+      if (cluster.getIn(['cluster', 'server']) !== server) continue;
+      const name = String(cluster.get('name'));
+      const user = entriesOf(document, yaml, 'users')?.items.find((entry) => entry.get('name') === name);
+      const known = user?.getIn(['user', 'client-certificate-data']);
+      if (typeof known !== 'string' || ownerOf(Buffer.from(known, 'base64')) !== ownerOf(clientCertificate))
+        continue;
+      isThere = true;
+      cluster.setIn(['cluster', 'certificate-authority-data'], base64(config.ca ?? ''));
+      put(document, yaml, 'users', kubeconfigOf(name, config).users[0]!);
+    }
+    return document.toString() !== before;
+  });
+  return isThere;
 }
 
 /** Takes context, cluster and user `name` out; if it was current, what was current before it is again. */

@@ -1,9 +1,13 @@
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type RequestOptions, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Revocations } from '../../api/kinds/access/revocations.ts';
+import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { silentLogger } from '../../api/meta/logger.ts';
 import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
@@ -93,6 +97,23 @@ describe("the agent's server", () => {
 
   it.each(['apiserver', 'admin'])('serves the %s', async (who) => {
     expect(await call('/healthz', who)).toEqual({ status: 200, text: 'ok' });
+  });
+
+  it('refuses a revoked administrator and closes its open connections', async () => {
+    const { certPem: cert = '', keyPem: key } = identities.get('admin') ?? {};
+    const open = connect({ host: '127.0.0.1', port, ca, cert, key });
+    open.write('GET /healthz HTTP/1.1\r\nHost: n1\r\n\r\n');
+    await once(open, 'data');
+    const serial = readCertificate(cert).serialNumber;
+    const entry = JSON.stringify({ user: 'gantry-admin', serial, revokedAt: '2030-01-01T00:00:00Z' });
+    server.revoke(new Revocations({ 'revoked.a': entry }));
+    onTestFinished(() => server.revoke(new Revocations()));
+    await once(open, 'close');
+    expect(await call('/healthz', 'admin')).toEqual({
+      status: 401,
+      text: expect.stringContaining('revoked'),
+    });
+    expect((await call('/healthz', 'apiserver')).status).toBe(200);
   });
 
   it('forbids other identities of the same cluster, nodes too', async () => {

@@ -50,6 +50,11 @@ export function readCertificate(pem: string | Buffer): X509Certificate {
   }
 }
 
+/** Empty when the subject has none. */
+export function commonNameOf(certificate: X509Certificate): string {
+  return [certificate.toLegacyObject().subject?.CN ?? ''].flat()[0] ?? '';
+}
+
 export function validityOf({ validFrom, validTo }: Pick<X509Certificate, 'validFrom' | 'validTo'>): Validity {
   return { fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
 }

@@ -7,13 +7,14 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import type { PresentedCertificate } from '../../kinds/access/revocations.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { anonymousUser, groupNames, type User } from '../user.ts';
 import { tokenAudience } from './service-account-tokens.ts';
 
 export interface Credentials {
   /** The subject of the client certificate; present only when the TLS layer verified it. */
-  certificate?: { commonName: string; organizations: readonly string[]; validFromMs?: number };
+  certificate?: PresentedCertificate & { organizations: readonly string[] };
   /** The Authorization header. */
   authorization?: string;
   /** Whom a token must be for; default is this API. */
@@ -33,6 +34,7 @@ const maxTokenLength = 4096;
 /** Control characters in a name could forge lines of the audit log. */
 const printable = /^[\x21-\x7e]{1,253}$/;
 
+/** `options.tokens` is read for each request: the caller may replace it. */
 export function createAuthenticator(options: { tokens?: TokenTable } = {}): Authenticator {
   return {
     authenticate({ certificate, authorization, audience = tokenAudience }) {
@@ -51,7 +53,7 @@ function certificateUser({ commonName, organizations }: NonNullable<Credentials[
 }
 
 /** The token of an Authorization header; undefined when that holds none. */
-function bearerToken(authorization: string): string | undefined {
+export function bearerToken(authorization: string): string | undefined {
   const token = /^Bearer ([\x21-\x7e]+)$/i.exec(authorization.slice(0, maxTokenLength + 8))?.[1];
   return token === undefined || token.length > maxTokenLength ? undefined : token;
 }

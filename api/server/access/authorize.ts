@@ -9,6 +9,7 @@
  */
 
 import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';
+import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { ownAuthority, serviceAuthority } from '../../kinds/foreign/certificate-names.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
@@ -186,6 +187,8 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['get'], group: '', resources: ['configmaps', 'secrets'] },
     // The ways to tasks of other nodes.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
+    // Revoked certificates, and rotations.
+    { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...credentialsRecord },
     // Names and addresses of services, for all tasks alike.
     { verbs: read, group: '', resources: ['services'] },
     { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
@@ -349,6 +352,8 @@ function collectionRefusal(
 ): string | undefined {
   if (verb !== 'list' && verb !== 'watch') return undefined;
   if (['services', 'endpointslices', 'networkpolicies'].includes(resource)) return undefined;
+  const isCredentials = termsOf(fieldSelector).includes(`metadata.name=${credentialsRecord.name}`);
+  if (resource === 'configmaps' && isCredentials) return undefined;
   const only: Record<string, string> = { nodes: node, configmaps: nodeRanges.name };
   const own = resource in only ? `metadata.name=${only[resource]}` : `spec.nodeName=${node}`;
   return termsOf(fieldSelector).includes(own)

@@ -3,10 +3,10 @@
  * say nothing any more, and a machine that joins later under its name has a newer one.
  */
 
+import { wasIssuedBy } from '../../kinds/access/revocations.ts';
 import { nodeUserPrefix } from '../../kinds/foreign/signers.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { backdateMs } from '../../meta/certificates/certificate.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Authenticator } from './authenticate.ts';
@@ -21,7 +21,9 @@ export function removalOf(node: string, removedAt: string) {
   };
 }
 
-const removalName = (node: string): string => `removed-node-${node}`;
+export const removalPrefix = 'removed-node-';
+
+const removalName = (node: string): string => removalPrefix + node;
 
 /** Refuses the certificates of removed nodes; all others go on to `authenticator`. */
 export function withoutRemovedNodes(authenticator: Authenticator, cache: WatchCache): Authenticator {
@@ -31,7 +33,7 @@ export function withoutRemovedNodes(authenticator: Authenticator, cache: WatchCa
       if (commonName.startsWith(nodeUserPrefix) && validFromMs !== undefined) {
         const node = commonName.slice(nodeUserPrefix.length);
         const removal = cache.kind(names.ConfigMap).get(`${systemNamespace}/${removalName(node)}`);
-        if (removal && validFromMs + backdateMs <= removal.fact(removedAtMs))
+        if (removal && wasIssuedBy(validFromMs, removal.fact(removedAtMs)))
           throw new ApiError(
             'Unauthorized',
             `node ${node} was removed from the cluster: it may join again with a token`,

@@ -15,6 +15,7 @@ import {
 } from 'node:crypto';
 import { names } from '../../kinds/names.ts';
 import type { Clock } from '../../meta/clock.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
 import { isJsonObject } from '../schema/json-schema.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -129,10 +130,29 @@ export class ServiceAccountTokens {
     const claims = this.#claimsOf(token);
     const account = claims && accountOf(claims);
     if (!account || !this.#isTimely(claims) || !isFor(claims, audience)) return undefined;
-    const { namespace, name, uid } = account;
+    return this.#ownersExist(claims, account)
+      ? serviceAccountUser(account.namespace, account.name)
+      : undefined;
+  }
+
+  /**
+   * For a token that an accepted key signed: tells later, without verifying it again, whether its key was retired or its
+   * account, task or Secret deleted.
+   */
+  revocationCheck(token: string): (() => boolean) | undefined {
+    const claims = this.#claimsOf(token);
+    const account = claims && accountOf(claims);
+    const [header = ''] = token.split('.');
+    return account && (() => !this.#keyFor(header) || !this.#ownersExist(claims, account));
+  }
+
+  #keyFor(header: string): KeyObject | undefined {
+    return this.#accepted.get(header) ?? this.#others.get(header);
+  }
+
+  #ownersExist(claims: Record<string, unknown>, { namespace, name, uid }: Account): boolean {
     const live = this.#cache.kind(names.ServiceAccount).get(`${namespace}/${name}`);
-    if (live?.parse().metadata.uid !== uid || !this.#isBoundThere(claims, namespace)) return undefined;
-    return serviceAccountUser(namespace, name);
+    return live?.fact(uidOf) === uid && this.#isBoundThere(claims, namespace);
   }
 
   /** Of a token that is bound to nothing, always. */
@@ -142,14 +162,14 @@ export class ServiceAccountTokens {
       const bound = claim[field];
       if (!isJsonObject(bound)) return true;
       const live = this.#cache.kind(kind).get(`${namespace}/${bound['name']}`);
-      return live?.parse().metadata.uid === bound['uid'];
+      return live?.fact(uidOf) === bound['uid'];
     });
   }
 
   /** Only what an accepted key signed, with the one header that servers write for it: the sender chooses no algorithm. */
   #claimsOf(token: string): Record<string, unknown> | undefined {
     const [, header = '', payload = '', signature = ''] = shape.exec(token) ?? [];
-    const publicKey = this.#accepted.get(header) ?? this.#others.get(header);
+    const publicKey = this.#keyFor(header);
     if (!publicKey) return undefined;
     const key = { key: publicKey, dsaEncoding: 'ieee-p1363' } as const;
     if (!verify('sha256', Buffer.from(`${header}.${payload}`), key, Buffer.from(signature, 'base64url')))
@@ -173,6 +193,10 @@ export function isAudiences(value: unknown): value is string[] {
     value.length <= maxAudiences &&
     value.every((each) => typeof each === 'string' && /^[\x21-\x7e]{1,100}$/.test(each))
   );
+}
+
+function uidOf({ metadata }: AnyObject): string | undefined {
+  return metadata.uid;
 }
 
 function isFor({ aud }: Record<string, unknown>, audience: string): boolean {

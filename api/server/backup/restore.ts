@@ -20,6 +20,7 @@ import { kindId, registryPrefix, restoringKey } from '../objects/keys.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
 import { createInitialObjects } from '../upkeep/bootstrap.ts';
 import { decideRestore, type EndObject, type Step } from './decide-restore.ts';
+import { keepRevocations } from './keep-revocations.ts';
 import { clusterKey, isPassing, RegistryState } from './registry-state.ts';
 import { isVersion, putVersions } from './restore-versions.ts';
 
@@ -58,10 +59,9 @@ async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<Key
 export async function planRestore(parts: Parts, { entries }: Backup): Promise<Step[]> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
-  const saved = new RegistryState(
-    entries.filter((entry) => !isVersion(entry)).map((entry) => ({ ...entry, modRevision: 0 })),
-  );
-  return decideRestore(saved, new RegistryState(current), endingIn(parts));
+  const now = new RegistryState(current);
+  const saved = entries.filter((entry) => !isVersion(entry)).map((entry) => ({ ...entry, modRevision: 0 }));
+  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, endingIn(parts));
 }
 
 /** Resolves with the steps of the first round: what has changed. Throws ApiError Conflict while another restore runs. */

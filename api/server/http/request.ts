@@ -3,6 +3,7 @@
  * test harness calls `handle` with them directly. Header names are lower case.
  */
 
+import type { ClientCertificate } from '../../meta/certificates/client-connections.ts';
 import type { MessageCut } from '../streams/message-answer.ts';
 import type { AgentSide } from '../streams/transport.ts';
 import type { User } from '../user.ts';
@@ -22,9 +23,11 @@ export interface ApiRequest {
   /** Who asks, when the transport already knows (in-process calls). */
   user?: User;
   /** Subject of the client's verified certificate. */
-  certificate?: { commonName: string; organizations: string[]; validFromMs?: number };
+  certificate?: ClientCertificate;
   /** Why the certificate that the client has shown does not count; undefined when it does, or when there was none. */
   certificateProblem?(): string | undefined;
+  /** Closes the client's connection. */
+  disconnect?(): void;
   /** From where the client connects, if it is known. */
   remoteAddress?: string;
   /** Its connection can become a stream both ways. */

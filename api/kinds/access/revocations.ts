@@ -1,0 +1,61 @@
+/** Revoked client certificates: the entries of the credentials record that name them, and the lookup for each request. */
+import { createHash } from 'node:crypto';
+import { backdateMs } from '../../meta/certificates/certificate.ts';
+import { entriesIn, type RecordData } from './credentials-record.ts';
+
+export const revocationPrefix = 'revoked.';
+
+export interface Revocation {
+  /** The certificate's common name. */
+  user: string;
+  /** Upper-case hex. Absent: all certificates of the user that were issued until `revokedAt`. */
+  serial?: string;
+  revokedAt: string;
+  /** When the certificate expires; the entry is not needed after that. */
+  expiresAt?: string;
+}
+
+/** A client certificate that TLS has verified. */
+export interface PresentedCertificate {
+  commonName: string;
+  /** Not its fingerprint: whoever holds a certificate can change that by encoding the signature differently. */
+  serialNumber?: string;
+  validFromMs?: number;
+}
+
+export function revocationKey({ user, serial = '' }: Pick<Revocation, 'user' | 'serial'>): string {
+  return revocationPrefix + createHash('sha256').update(`${user}\n${serial}`).digest('hex').slice(0, 32);
+}
+
+/** Whether a certificate was issued at or before that time. Gantry's signers backdate what they sign. */
+export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
+  return validFromMs + backdateMs <= timeMs;
+}
+
+export class Revocations {
+  /** By key in the record. */
+  readonly entries: ReadonlyMap<string, Revocation>;
+  /** By user, then by serial number; '' stands for all certificates of the user. */
+  readonly #byUser = new Map<string, Map<string, Revocation>>();
+
+  constructor(data?: RecordData) {
+    this.entries = entriesIn<Revocation>(data, revocationPrefix);
+    for (const revocation of this.entries.values()) {
+      const { user, serial = '' } = revocation;
+      this.#byUser.set(user, (this.#byUser.get(user) ?? new Map()).set(serial, revocation));
+    }
+  }
+
+  /** The entry that revokes the certificate. Takes the same time however many there are. */
+  of({ commonName, serialNumber, validFromMs = 0 }: PresentedCertificate): Revocation | undefined {
+    const own = this.#byUser.get(commonName);
+    if (!own) return undefined;
+    const all = own.get('');
+    if (all && wasIssuedBy(validFromMs, Date.parse(all.revokedAt))) return all;
+    return serialNumber ? own.get(serialNumber) : undefined;
+  }
+}
+
+export function revokedMessage({ user, revokedAt }: Revocation): string {
+  return `the certificate of ${user} was revoked on ${revokedAt}; ask an administrator for a new kubeconfig, or run 'gantry certificate renew-admin' on a server`;
+}

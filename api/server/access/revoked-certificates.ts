@@ -1,0 +1,68 @@
+/** Refuses revoked client certificates, and closes the connections that they have open. The watch cache has the list. */
+import { credentialsRecord, type RecordData } from '../../kinds/access/credentials-record.ts';
+import { Revocations, revokedMessage } from '../../kinds/access/revocations.ts';
+import { names } from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { ClientConnections } from '../../meta/certificates/client-connections.ts';
+import type { Clock, Timer } from '../../meta/clock.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
+import type { Authenticator } from './authenticate.ts';
+
+export const credentialsKey = `${credentialsRecord.namespace}/${credentialsRecord.name}`;
+
+const none = new Revocations();
+/** Lets the response to the revocation itself reach an administrator who revokes the certificate in use. */
+const closeAfterMs = 1000;
+
+function revocationsIn(cache: WatchCache): Revocations {
+  return cache.kind(names.ConfigMap).get(credentialsKey)?.fact(readRevocations) ?? none;
+}
+
+function readRevocations({ data }: AnyObject): Revocations {
+  return new Revocations(data as RecordData | undefined);
+}
+
+/** All other credentials go on to `authenticator`. */
+export function withoutRevoked(authenticator: Authenticator, cache: WatchCache): Authenticator {
+  return {
+    authenticate(credentials) {
+      const revocation = credentials.certificate && revocationsIn(cache).of(credentials.certificate);
+      if (revocation) throw new ApiError('Unauthorized', revokedMessage(revocation));
+      return authenticator.authenticate(credentials);
+    },
+  };
+}
+
+/** Calls `onChange` whenever the credentials record may have changed. Returns the function that unsubscribes. */
+export function onCredentialsChange(cache: WatchCache, onChange: () => void): () => void {
+  return cache.kind(names.ConfigMap).subscribe({
+    onEvent: ({ object }) => {
+      if (object.key === credentialsKey) onChange();
+    },
+    onReset: onChange,
+  });
+}
+
+/** Ends the watches, followed logs and streams of a certificate when it is revoked. */
+export function closeRevokedConnections(
+  { cache, clock }: { cache: WatchCache; clock: Clock },
+  listeners: readonly { connections: ClientConnections }[],
+): { stop(): Promise<void> } {
+  let timer: Timer | undefined;
+  const close = (): void => {
+    timer = undefined;
+    const revocations = revocationsIn(cache);
+    for (const { connections } of listeners)
+      connections.closeWhere((certificate) => revocations.of(certificate) !== undefined);
+  };
+  const unsubscribe = onCredentialsChange(cache, () => {
+    if (revocationsIn(cache).entries.size > 0) timer ??= clock.after(closeAfterMs, close);
+  });
+  return {
+    async stop() {
+      unsubscribe();
+      timer?.cancel();
+    },
+  };
+}

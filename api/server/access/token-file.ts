@@ -1,0 +1,27 @@
+/** The static tokens of `--token-file`. The file is read again when it changes, so deleting a line revokes its token. */
+import { followFiles } from '../../meta/certificates/certificate.ts';
+import type { Clock } from '../../meta/clock.ts';
+import type { Logger } from '../../meta/logger.ts';
+import { type Authenticator, createAuthenticator, loadTokenTable, type TokenTable } from './authenticate.ts';
+
+/** Throws when the file cannot be read at the start. Later, a file that is missing or malformed is logged and changes nothing. */
+export async function followTokenFile(
+  file: string | undefined,
+  { clock, logger }: { clock: Clock; logger: Logger },
+): Promise<{ authenticator: Authenticator; stop(): Promise<void> }> {
+  if (file === undefined) return { authenticator: createAuthenticator(), stop: async () => {} };
+  const read = (): Promise<TokenTable> => loadTokenTable(file);
+  const options = { tokens: await read() };
+  const onChange = (tokens: TokenTable): void => {
+    options.tokens = tokens;
+  };
+  const loop = followFiles({
+    name: 'token-file',
+    read,
+    known: options.tokens,
+    onChange,
+    clock,
+    logger,
+  }).start();
+  return { authenticator: createAuthenticator(options), stop: () => loop.stop() };
+}

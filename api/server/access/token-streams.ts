@@ -1,0 +1,62 @@
+/**
+ * Ends watches, followed logs and streams whose bearer token was revoked after they began. A token that merely expires does not
+ * end them, as in Kubernetes; neither does anything that happens at an OpenID Connect provider.
+ */
+import type { Clock } from '../../meta/clock.ts';
+import type { Logger } from '../../meta/logger.ts';
+import { Loop } from '../../meta/loop.ts';
+import type { ApiRequest, ApiResponse } from '../http/request.ts';
+import { type Authenticator, bearerToken } from './authenticate.ts';
+import type { ServiceAccountTokens } from './service-account-tokens.ts';
+
+const intervalMs = 5000;
+
+interface Parts {
+  tokens: ServiceAccountTokens;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class TokenStreams {
+  readonly #tokens: ServiceAccountTokens;
+  readonly #authenticator: Authenticator;
+  /** For each open request, whether its token is revoked by now. */
+  readonly #open = new Map<ApiRequest, () => boolean>();
+  readonly #loop: Loop;
+
+  constructor({ tokens, clock, logger }: Parts, authenticator: Authenticator) {
+    this.#tokens = tokens;
+    this.#authenticator = authenticator;
+    const step = async (): Promise<void> => {
+      for (const [request, isRevoked] of this.#open) if (isRevoked()) request.disconnect?.();
+    };
+    this.#loop = new Loop({ name: 'token-streams', step, intervalMs, clock, logger });
+  }
+
+  /** Called with every response; it keeps only those that stay open and were authenticated by a token. */
+  add(request: ApiRequest, response: ApiResponse): void {
+    if ((Buffer.isBuffer(response.body) && !response.stream) || request.certificate) return;
+    const { authorization = '' } = request.headers;
+    const token = bearerToken(authorization);
+    if (token === undefined || !request.disconnect || request.signal.aborted) return;
+    const isRefused = (): boolean => !this.#accepts(authorization);
+    const isRevoked = this.#tokens.revocationCheck(token) ?? (isRefused() ? undefined : isRefused);
+    if (!isRevoked) return;
+    this.#open.set(request, isRevoked);
+    request.signal.addEventListener('abort', () => this.#open.delete(request), { once: true });
+    this.#loop.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  #accepts(authorization: string): boolean {
+    try {
+      this.#authenticator.authenticate({ authorization });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * Guards the ConfigMaps that decide which credentials the cluster accepts. Whoever writes them can undo a revocation or add a
+ * CA, so permission to write ConfigMaps in kube-system is not enough.
+ */
+import { credentialsRecord, entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';
+import { type Revocation, revocationPrefix } from '../../kinds/access/revocations.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import { removalPrefix } from '../access/removed-nodes.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+
+/** For a create, an update or a delete; other objects pass. Throws ApiError Forbidden. */
+export function guardCredentialRecord({ user, served, backend }: Call, { metadata }: AnyObject): void {
+  const { namespace, name } = metadata;
+  if (namespace !== systemNamespace || kindId(served.kind) !== kindId(names.ConfigMap)) return;
+  if (name !== credentialsRecord.name && !name.startsWith(removalPrefix)) return;
+  if (authorize({ user, verb: '*', group: '*', resource: '*' }, backend.grants).allowed) return;
+  throw new ApiError(
+    'Forbidden',
+    `configmaps ${JSON.stringify(name)} is forbidden: it decides which credentials the cluster accepts, and user ${JSON.stringify(user.name)} is not a cluster administrator`,
+    { kind: 'configmaps', name },
+  );
+}
+
+/** For a create or an update. Also throws ApiError BadRequest for a revocation that would have no effect. */
+export function admitCredentialRecord(call: Call, object: AnyObject): void {
+  const { namespace, name } = object.metadata;
+  guardCredentialRecord(call, object);
+  if (namespace !== systemNamespace || name !== credentialsRecord.name) return;
+  if (kindId(call.served.kind) !== kindId(names.ConfigMap)) return;
+  const data = object['data'] as RecordData | undefined;
+  for (const key of Object.keys(data ?? {}).filter((each) => each.startsWith(revocationPrefix))) {
+    const { user, revokedAt = '' } = entryIn<Partial<Revocation>>(data, key) ?? {};
+    if (typeof user !== 'string' || Number.isNaN(Date.parse(revokedAt)))
+      throw new ApiError(
+        'BadRequest',
+        `data.${key} must be JSON with "user" and "revokedAt"; use 'gantry certificate revoke' to write it`,
+      );
+  }
+}

@@ -1,0 +1,142 @@
+/** `gantry certificate revoke` and `revoked`: add to the list of revoked client certificates, and show it. */
+import { readFile } from 'node:fs/promises';
+import {
+  type PresentedCertificate,
+  type Revocation,
+  Revocations,
+  revocationKey,
+} from '../../api/kinds/access/revocations.ts';
+import { systemNamespace } from '../../api/kinds/names.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import {
+  certificatesIn,
+  commonNameOf,
+  readCertificate,
+  validityOf,
+} from '../../api/meta/certificates/certificate.ts';
+import { sleep } from '../../api/meta/clock.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
+import { readKubeconfig } from '../../client/access/kubeconfig.ts';
+import { material } from '../../client/access/kubeconfig-user.ts';
+import type { Client } from '../../client/client.ts';
+import type { CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
+import { formatTable } from '../output/table.ts';
+
+export interface RevokeOptions {
+  user?: string[];
+  force?: boolean;
+}
+
+const secondMs = 1000;
+/** The API server, the controllers and the scheduler. */
+const componentPrefix = 'system:gantry-';
+const adminName = 'gantry-admin';
+
+export const revoke: CommandFunction<RevokeOptions> = async (context, files, { user: users = [], force }) => {
+  if (files.length + users.length === 0)
+    throw new UsageError('name a kubeconfig or certificate file, or a user with --user');
+  const certificates = await Promise.all(files.map(certificateIn));
+  const { client, clientCertificate } = await context.session();
+  const nowMs = await serverTimeMs(client);
+  const added: Revocation[] = [
+    ...certificates.map((pem) => revocationOf(pem, nowMs)),
+    // Certificates have whole seconds; the next one covers what is signed while this command runs.
+    ...users.map((user) => ({ user, revokedAt: timestamp(nowMs + secondMs) })),
+  ];
+  if (!force) refuseLockout(added, clientCertificate);
+  const { entries } = new Revocations(await readCredentialsRecord(client));
+  const expired = [...entries].filter(([, { expiresAt }]) => expiresAt && Date.parse(expiresAt) < nowMs);
+  await writeCredentialsRecord(client, {
+    ...Object.fromEntries(expired.map(([key]) => [key, null])),
+    ...Object.fromEntries(added.map((revocation) => [revocationKey(revocation), revocation])),
+  });
+  // A certificate that the next command asks for must be newer than the revocation.
+  if (users.length > 0) await sleep(context.clock, 2 * secondMs, context.signal);
+  for (const revocation of added) context.io.out(`revoked ${describe(revocation)}\n`);
+  if (added.some(({ user }) => user === adminName))
+    context.io.err(
+      "Run 'gantry certificate renew-admin' on each server whose admin.kubeconfig is revoked now.\n",
+    );
+  return 0;
+};
+
+export const listRevoked: CommandFunction = async (context) => {
+  const { client } = await context.session();
+  const rows = [...new Revocations(await readCredentialsRecord(client)).entries]
+    .sort(([, left], [, right]) => left.revokedAt.localeCompare(right.revokedAt))
+    .map(([key, { user, serial = '<all>', revokedAt }]) => [user, serial, revokedAt, key]);
+  if (rows.length === 0) context.io.err('No certificate is revoked.\n');
+  else context.io.out(formatTable([['USER', 'SERIAL', 'REVOKED', 'KEY'], ...rows]));
+  return 0;
+};
+
+function describe({ user, serial, revokedAt }: Revocation): string {
+  return serial
+    ? `certificate ${serial} of ${user}`
+    : `all certificates of ${user} issued until ${revokedAt}`;
+}
+
+/** This machine's clock may differ from that of the servers, which sign the certificates. */
+async function serverTimeMs(client: Client): Promise<number> {
+  const draft = { metadata: { namespace: systemNamespace, generateName: 'time-' } };
+  const { metadata } = await client.create(ConfigMap, draft, { dryRun: true });
+  return Date.parse(metadata.creationTimestamp ?? '');
+}
+
+function presented(pem: string): Required<PresentedCertificate> & { untilMs: number } {
+  const certificate = readCertificate(pem);
+  const { fromMs: validFromMs, untilMs } = validityOf(certificate);
+  const { serialNumber } = certificate;
+  return { commonName: commonNameOf(certificate), serialNumber, validFromMs, untilMs };
+}
+
+function revocationOf(pem: string, nowMs: number): Revocation {
+  const { commonName: user, serialNumber: serial, untilMs } = presented(pem);
+  return { user, serial, revokedAt: timestamp(nowMs), expiresAt: timestamp(untilMs) };
+}
+
+function refuseLockout(added: readonly Revocation[], ownCertificate: string | undefined): void {
+  const own = ownCertificate === undefined ? undefined : presented(ownCertificate);
+  for (const revocation of added) {
+    const { user, serial } = revocation;
+    if (user.startsWith(componentPrefix))
+      throw new ApiError(
+        'Conflict',
+        `${user} is a component of the cluster and would stop working; 'gantry certificate rotate-ca' replaces its certificate, or add --force`,
+      );
+    if (user === own?.commonName && (serial === undefined || serial === own.serialNumber))
+      throw new ApiError(
+        'Conflict',
+        `this would revoke the certificate that this command uses (${user}); add --force if you have another way in, such as 'gantry certificate renew-admin' on a server`,
+      );
+  }
+}
+
+/** The PEM of the client certificate in a certificate file or a kubeconfig. */
+async function certificateIn(file: string): Promise<string> {
+  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+    throw new UsageError(`${file} cannot be read: ${messageOf(error)}`);
+  });
+  const [pem = await certificateOfKubeconfig(file)] = certificatesIn(text);
+  if (readCertificate(pem).ca)
+    throw new UsageError(`${file} is the certificate of a CA; 'gantry certificate rotate-ca' replaces that`);
+  return pem;
+}
+
+async function certificateOfKubeconfig(file: string): Promise<string> {
+  const { users } = await readKubeconfig([file]);
+  const owners = users.filter(({ user }) => user['client-certificate-data'] ?? user['client-certificate']);
+  if (owners.length > 1)
+    throw new UsageError(
+      `${file} has the certificates of several users (${owners.map(({ name }) => name).join(', ')}); extract one with 'kubectl config view --minify --flatten --context NAME'`,
+    );
+  const { user = {} } = owners[0] ?? {};
+  const pem = await material(user['client-certificate-data'], user['client-certificate']);
+  if (pem !== undefined) return pem;
+  throw new UsageError(
+    `${file} has no client certificate; docs/security/credentials.md says how to revoke a token`,
+  );
+}

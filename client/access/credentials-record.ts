@@ -1,0 +1,24 @@
+/** Reads and changes the credentials record (api/kinds/access/credentials-record.ts) as an administrator. */
+import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Client } from '../client.ts';
+
+export async function readCredentialsRecord(client: Pick<Client, 'get'>): Promise<RecordData> {
+  return (await client.get(ConfigMap, credentialsRecord).catch(undefinedIfNotFound))?.data ?? {};
+}
+
+/** Sets these entries in one write, and removes those that are null. All others stay. */
+export async function writeCredentialsRecord(
+  client: Pick<Client, 'create' | 'patch'>,
+  entries: Readonly<Record<string, object | null>>,
+): Promise<void> {
+  const texts = Object.entries(entries).map(([key, entry]) => [key, entry && JSON.stringify(entry)]);
+  const body = { data: Object.fromEntries(texts) };
+  const patch = (): Promise<unknown> => client.patch(ConfigMap, credentialsRecord, { type: 'merge', body });
+  if (await patch().catch(undefinedIfNotFound)) return;
+  await client.create(ConfigMap, { metadata: { ...credentialsRecord } }).catch((error: unknown) => {
+    if (!hasReason(error, 'AlreadyExists')) throw error;
+  });
+  await patch();
+}

@@ -1,0 +1,65 @@
+/**
+ * `gantry certificate renew-admin`: a new administrator certificate, signed with the CA files of this server or local cluster.
+ * It needs no API server and no valid credential, so it also works after the last one was revoked.
+ */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { refreshCredentials } from '../../client/access/kubeconfig-file.ts';
+import { ensureCertificates } from '../certificates.ts';
+import { type ClusterHome, readRecord } from '../cluster-home.ts';
+import { ensureOwnCertificates } from '../machines/machine-certificates.ts';
+import { kubeconfigIn, type MachineHome, readMachine } from '../machines/machine-home.ts';
+import type { Output } from '../options.ts';
+
+export interface AdminPlaces {
+  /** Absent when the user chose a local cluster. */
+  machine: MachineHome | undefined;
+  local: () => Promise<ClusterHome>;
+}
+
+/** Throws ApiError NotFound on a machine that has no CA. */
+export async function renewAdmin(places: AdminPlaces, output: Output): Promise<number> {
+  const files =
+    (places.machine && (await renewOnServer(places.machine))) ?? (await renewLocal(await places.local()));
+  if (!files)
+    throw new ApiError(
+      'NotFound',
+      "this machine is not a server and has no local cluster; run the command as root where 'gantry server' ran",
+    );
+  for (const file of files) output.out(`${file} has a new administrator certificate\n`);
+  output.err("The previous certificate stays valid until you revoke it: 'gantry certificate revoke'.\n");
+  return 0;
+}
+
+async function renewOnServer(home: MachineHome): Promise<string[] | undefined> {
+  const machine = await readMachine(home).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EACCES') throw error;
+  });
+  if (!machine?.server) return undefined;
+  await forgetAdmin(home.pki);
+  await ensureOwnCertificates(home, machine);
+  return refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs);
+}
+
+async function renewLocal(home: ClusterHome): Promise<string[] | undefined> {
+  const record = await readRecord(home);
+  if (!record) return undefined;
+  await forgetAdmin(home.pki);
+  await ensureCertificates(home, record);
+  return refreshCopies(home.kubeconfigFile, record.kubeconfigs);
+}
+
+/** `ensureKeyPair` replaces a certificate whose request it does not know. */
+function forgetAdmin(pki: string): Promise<void> {
+  return rm(join(pki, 'admin.request.json'), { force: true });
+}
+
+/** Copies the credentials of `source` into the user's kubeconfigs that it was merged into. Gives all files that have them. */
+export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
+  const config = await loadClusterConfig([source]);
+  const files = [source];
+  for (const file of copies) if (await refreshCredentials(file, config)) files.push(file);
+  return files;
+}

@@ -1,0 +1,85 @@
+/**
+ * The agent's view of the credentials record (api/kinds/access/credentials-record.ts). A copy on disk lets an agent that starts
+ * while no API server answers refuse the certificates that it knew to be revoked.
+ */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import type { Clock } from '../../api/meta/clock.ts';
+import type { Logger } from '../../api/meta/logger.ts';
+import { replaceFile } from '../../client/access/shared-file.ts';
+import type { Client } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
+
+export interface CredentialsWatchOptions {
+  client: Client;
+  /** Where the copy is kept. */
+  directory: string;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class CredentialsWatch {
+  readonly #informer: Informer<ConfigMap>;
+  readonly #file: string;
+  readonly #logger: Logger;
+  readonly #handlers: ((data: RecordData) => void)[] = [];
+  #data: RecordData = {};
+  #saved: Promise<void> = Promise.resolve();
+
+  /** With the contents of the copy; `start` follows the API server. */
+  static async open(options: CredentialsWatchOptions): Promise<CredentialsWatch> {
+    const watch = new CredentialsWatch(options);
+    try {
+      watch.#data = JSON.parse(await readFile(watch.#file, 'utf8'));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+        options.logger.warn({ err: error }, 'the copy of the revoked certificates cannot be read');
+    }
+    return watch;
+  }
+
+  private constructor({ client, directory, clock, logger }: CredentialsWatchOptions) {
+    const { namespace, name } = credentialsRecord;
+    const scope = { namespace, fieldSelector: `metadata.name=${name}` };
+    this.#informer = new Informer({ client, resource: ConfigMap, scope, clock, logger });
+    this.#file = join(directory, 'credentials.json');
+    this.#logger = logger;
+  }
+
+  /** The record as the API server has it; undefined until it has answered. */
+  get current(): RecordData | undefined {
+    return this.#informer.hasSynced ? this.#data : undefined;
+  }
+
+  /** Calls `handler` now with what is known, and after every change. */
+  follow(handler: (data: RecordData) => void): void {
+    this.#handlers.push(handler);
+    handler(this.#data);
+  }
+
+  start(): void {
+    this.#informer.onChange(() => this.#update());
+    void this.#informer.whenSynced().then(() => this.#update());
+    this.#informer.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.#informer.stop();
+    await this.#saved;
+  }
+
+  #update(): void {
+    const data = this.#informer.cache.list()[0]?.data ?? {};
+    if (!isDeepStrictEqual(data, this.#data))
+      this.#saved = this.#saved
+        .then(() => replaceFile(this.#file, JSON.stringify(data), 0o600))
+        .catch((error: unknown) =>
+          this.#logger.warn({ err: error }, 'the copy of the revoked certificates cannot be written'),
+        );
+    this.#data = data;
+    for (const handler of this.#handlers) handler(data);
+  }
+}
