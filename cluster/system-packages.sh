@@ -6,8 +6,8 @@
 #   node  real containers: runc and conmon, and what sets up their images, networks and cgroups
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
-#   test  what only the tests need: kubectl (any version that is there is taken), user-mode Linux (for cgroup v2),
-#         an image registry, curl, a browser, a Java machine
+#   test  what only the tests need: kubectl (any version that is there is taken), user-mode Linux (for cgroup v2
+#         and systemd), an image registry, curl, a browser, a Java machine, an ACME server
 #
 # Used by `gantry up`, by `npm test` and by CI alike. Silent and quick when nothing is missing.
 set -eu
@@ -48,6 +48,9 @@ for set in "$@"; do
       need curl curl
       need chromium chromium
       need java default-jre-headless
+      need pebble pebble
+      need modprobe kmod
+      need systemctl systemd
       ;;
     *) echo "system-packages.sh: unknown set '$set' (known: node, cri, etcd, test)" >&2; exit 2 ;;
   esac

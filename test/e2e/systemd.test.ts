@@ -1,19 +1,21 @@
 /** A machine of a cluster as most are: systemd runs Gantry's unit. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { buildCalled } from './renamed-build.ts';
-import { hasSystemd, SystemdMachine } from './systemd-machine.ts';
+import { SystemdMachine } from './systemd-machine.ts';
 
 const gantry = resolve(import.meta.dirname, '../../gantry');
 
-describe.skipIf(!hasSystemd)('a machine with systemd', () => {
+describe('a machine with systemd', needs(program('systemctl'), program('linux.uml')), () => {
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-systemd-'));
   let machine: SystemdMachine;
   beforeAll(async () => {
-    machine = await SystemdMachine.boot(scratch);
+    machine = new SystemdMachine(scratch);
     await machine.run(gantry, 'server', '--node-name', 's1');
     await machine.run(
       gantry,
@@ -26,8 +28,7 @@ describe.skipIf(!hasSystemd)('a machine with systemd', () => {
     );
   });
   afterAll(async () => {
-    await machine?.try(gantry, 'leave', '--force', '--timeout', '1s');
-    await machine?.end();
+    await machine?.powerOff();
     rmSync(scratch, { recursive: true, force: true });
   });
 

@@ -1,43 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { needs, onRequest } from '../../kit/prerequisites.ts';
+import { bootGuest } from '../guest.ts';
 import type { Seen } from './cgroup-v2-guest.ts';
-
-/**
- * A kernel of its own in a process (user-mode Linux), on this machine's file system, with a unified cgroup
- * hierarchy: the one way to test cgroup v2 on a machine that has v1.
- */
-const init = (command: string): string => `#!/bin/sh
-mount -t proc proc /proc
-mount -t sysfs sys /sys
-mount -t cgroup2 cgroup /sys/fs/cgroup
-mount -t tmpfs tmpfs /run
-mount -t devtmpfs dev /dev
-mkdir -p /dev/pts /dev/shm
-mount -t devpts devpts /dev/pts
-for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
-${command}
-halt -f
-`;
-
-async function runInGuest(scratch: string, command: string, limits: { memory: string; timeout: number }) {
-  writeFileSync(join(scratch, 'init.sh'), init(command), { mode: 0o755 });
-  const { memory, timeout } = limits;
-  const flags = [
-    `mem=${memory}`,
-    'rootfstype=hostfs',
-    'rw',
-    `init=${scratch}/init.sh`,
-    'con=null',
-    'con0=null,fd:1',
-    'quiet',
-  ];
-  await execa('linux.uml', flags, { stdin: 'ignore', reject: false, timeout });
-}
 
 /** What vitest writes with `--reporter json`. */
 interface Report {
@@ -55,7 +23,7 @@ const promises = [
 ] as const;
 
 /** All of it takes minutes in there: on demand, `GANTRY_CONTRACT_ON_V2=1`. What always runs is a cut of it. */
-describe.runIf(process.env['GANTRY_CONTRACT_ON_V2'])('the tests of', () => {
+describe('the tests of', needs(onRequest('GANTRY_CONTRACT_ON_V2')), () => {
   it.each(promises)(
     '%s hold on cgroup v2',
     async (file, names) => {
@@ -68,7 +36,7 @@ describe.runIf(process.env['GANTRY_CONTRACT_ON_V2'])('the tests of', () => {
         'mkdir /run/tmp; export TMPDIR=/run/tmp',
         `cd ${process.cwd()}; ${process.execPath} ${vitest} test/e2e/nodeagent/${file}.test.ts -t "${names}"`,
       ];
-      await runInGuest(scratch, commands.join('\n'), { memory: '2048M', timeout: 600_000 });
+      await bootGuest(scratch, commands.join('\n'), { memory: '2048M', timeout: 600_000 });
       const { numPassedTests, testResults } = JSON.parse(readFileSync(report, 'utf8')) as Report;
       process.stdout.write(`${file} on cgroup v2: ${numPassedTests} passed\n`);
       const failures = testResults.flatMap(({ assertionResults }) =>
@@ -95,7 +63,7 @@ describe('containers on cgroup v2', () => {
       banner: { js: "import { createRequire as r } from 'node:module'; const require = r(import.meta.url);" },
     });
     const guest = `${process.execPath} ${scratch}/guest.mjs ${scratch}`;
-    await runInGuest(scratch, guest, { memory: '1024M', timeout: 280_000 });
+    await bootGuest(scratch, guest, { memory: '1024M', timeout: 280_000 });
     seen = JSON.parse(readFileSync(join(scratch, 'seen.json'), 'utf8')) as Seen;
   });
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));

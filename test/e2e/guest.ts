@@ -1,0 +1,38 @@
+/**
+ * A guest with its own kernel (user-mode Linux) on this machine's file system. It has cgroup v2, whatever the host has, and no
+ * network device that leads out.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa, type ResultPromise } from 'execa';
+
+const preamble = `#!/bin/sh
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
+mount -t proc proc /proc
+mount -t sysfs sys /sys
+mount -t cgroup2 cgroup /sys/fs/cgroup
+mount -t tmpfs tmpfs /run
+mount -t devtmpfs dev /dev
+mkdir -p /dev/pts /dev/shm
+mount -t devpts devpts /dev/pts
+for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done`;
+
+/** Runs the shell script as the guest's first process. The guest powers off when the script ends. */
+export function bootGuest(
+  scratch: string,
+  script: string,
+  { memory, timeout }: { memory: string; timeout: number },
+): ResultPromise<{ reject: false }> {
+  const init = join(scratch, 'init.sh');
+  writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
+  const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
+  const consoles = ['con=null', 'con0=null,fd:1', 'quiet'];
+  // Each system call in the guest is a switch between two host processes. That is fast only when both share a core and
+  // neither waits behind other tests.
+  const command = ['--cpu-list', firstAllowedCpu(), 'nice', '-n', '-15', 'linux.uml', ...flags, ...consoles];
+  return execa('taskset', command, { stdin: 'ignore', reject: false, timeout, env: { TMPDIR: '/dev/shm' } });
+}
+
+function firstAllowedCpu(): string {
+  return /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
+}

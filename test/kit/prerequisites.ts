@@ -1,0 +1,46 @@
+/**
+ * The one way to skip a test: `describe('a bucket', needs(program('minio')), …)`. The reason travels with the test to the
+ * reporter (summary-reporter.ts), which prints it and fails a CI run unless the prerequisite is optional.
+ */
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+
+export interface Prerequisite {
+  isMet: boolean;
+  /** Printed when it is not met: what is missing, and how to get it. */
+  reason: string;
+  /** CI may run without it. */
+  isOptional?: boolean;
+}
+
+declare module 'vitest' {
+  interface TaskMeta {
+    unmet?: Prerequisite;
+  }
+}
+
+/** Options for `describe` or `it` that skip it when a prerequisite is not met. */
+export function needs(...prerequisites: Prerequisite[]): { skip?: true; meta?: { unmet: Prerequisite } } {
+  const unmet = prerequisites.find(({ isMet }) => !isMet);
+  return unmet ? { skip: true, meta: { unmet } } : {};
+}
+
+export const howToInstall = 'run "sh test/install-tools.sh"';
+
+export function program(name: string): Prerequisite {
+  const directories = (process.env['PATH'] ?? '').split(delimiter);
+  return {
+    isMet: directories.some((directory) => existsSync(join(directory, name))),
+    reason: `${name} is not on the PATH; ${howToInstall}`,
+  };
+}
+
+export const linux: Prerequisite = {
+  isMet: process.platform === 'linux',
+  reason: 'this system is not Linux',
+};
+
+/** For tests that take too long for every run. */
+export function onRequest(variable: string): Prerequisite {
+  return { isMet: Boolean(process.env[variable]), reason: `runs only with ${variable}=1`, isOptional: true };
+}
