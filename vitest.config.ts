@@ -1,47 +1,37 @@
 import { availableParallelism } from 'node:os';
+import { delimiter, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { setAuthoritiesAside } from './test/kit/extra-authorities.ts';
 import { LongestFirst } from './test/kit/longest-first.ts';
+import { SummaryReporter } from './test/kit/summary-reporter.ts';
+import { filesOf } from './test/suites.ts';
 
 setAuthoritiesAside();
+// What test/install-tools.sh installs.
+process.env['PATH'] += delimiter + join(import.meta.dirname, 'node_modules/.cache/test-tools/bin');
 
 /**
- * For what hangs, not for what is slow: the machine may be busy, or of half the usual speed. Waiting for something that
- * never comes ends earlier, and says so (test/kit/eventually.ts).
+ * These limits catch tests that hang, not tests that are slow: the machine may be busy. A wait for a condition ends earlier,
+ * and names the condition (test/kit/eventually.ts).
  */
 const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
 
-/**
- * `unit` runs on all cores. `e2e` owns real machines' parts (network namespaces, containers, whole clusters) and runs after it,
- * two files at a time: they wait more than they compute, and what one takes of the machine is as safe from the other as from
- * another user's cluster.
- */
+/** These tests compute: one worker for each core. Vitest's default would leave one core idle. */
+const quick = { ...limits, maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } };
+
+/** These tests mostly wait for other processes, so more files run at once than there are cores. */
+const waiting = { ...limits, maxWorkers: 4, sequence: { groupOrder: 1 } };
+
 export default defineConfig({
   test: {
+    reporters: ['default', new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
     projects: [
-      {
-        test: {
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', '**/node_modules/**'],
-          ...limits,
-          // Files share a process: loading the modules anew for each takes half as long as the tests themselves.
-          isolate: false,
-          // Vitest itself would leave one core idle: half of a machine with two.
-          maxWorkers: availableParallelism(),
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        test: {
-          name: 'e2e',
-          include: ['test/e2e/**/*.test.ts'],
-          ...limits,
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
+      // Unit test files share a process: loading the modules for each file would take half as long as the tests.
+      { test: { name: 'unit', include: filesOf('unit'), ...quick, isolate: false } },
+      { test: { name: 'smoke', include: filesOf('smoke'), ...quick } },
+      { test: { name: 'integration', include: filesOf('integration'), ...waiting } },
+      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting } },
     ],
   },
 });

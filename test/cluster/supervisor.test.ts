@@ -9,6 +9,7 @@ import { identify, isAlive, signal, terminate } from '../../cluster/machine/proc
 import type { Part } from '../../cluster/parts.ts';
 import { type RunningPart, readParts, Supervisor } from '../../cluster/supervisor.ts';
 import { patience } from '../kit/eventually.ts';
+import { linux, needs } from '../kit/prerequisites.ts';
 
 let scratch: string;
 let home: ClusterHome;
@@ -64,7 +65,7 @@ describe('the supervisor', () => {
     expect(second.restarts).toBe(1);
   });
 
-  it.runIf(process.platform === 'linux')('starts a part again that stays frozen for a minute', async () => {
+  it('starts a part again that stays frozen for a minute', needs(linux), async () => {
     await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     signal(first, 'SIGSTOP');

@@ -1,4 +1,5 @@
 /** The real kustomize, in kubectl, with what docs/examples/kustomize and the server tell it of Gantry's kinds. */
+
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -8,7 +9,8 @@ import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { ApiDocuments } from '../../api/server/documents/api-documents.ts';
 import { KindTable } from '../../api/server/objects/kind-table.ts';
-import { promisedKubectls } from '../kit/kubectl.ts';
+import { promisedKubectls, supportedKubectl } from '../kit/kubectl.ts';
+import { needs } from '../kit/prerequisites.ts';
 
 const manifests = `
 apiVersion: gantry.dev/v1
@@ -50,7 +52,7 @@ patches:
        spec: {template: {spec: {containers: [{name: main, env: [{name: A, value: b}]}]}}}}
 `;
 
-test.skipIf(promisedKubectls().length === 0)('kustomize treats jobs as it treats Deployments', async () => {
+test('kustomize treats jobs as it treats Deployments', needs(supportedKubectl()), async () => {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-kustomize-'));
   try {
     const configuration = resolve(import.meta.dirname, '../../docs/examples/kustomize/gantry.yaml');

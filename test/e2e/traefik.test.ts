@@ -1,5 +1,5 @@
 /** Another ingress controller, unmodified, beside Gantry's own; where there is one (`.ci/run` brings it). */
-import { execFileSync } from 'node:child_process';
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -9,17 +9,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Ingress } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-const hasTraefik = (() => {
-  try {
-    return execFileSync('traefik', ['version'], { stdio: 'pipe' }).length > 0;
-  } catch {
-    return false;
-  }
-})();
-
-describe.runIf(hasTraefik)('Traefik', () => {
+describe('Traefik', needs(program('traefik')), () => {
   const cluster = new LocalCluster('traefik');
   const directory = mkdtempSync(join(tmpdir(), 'gantry-test-traefik-'));
   const ended = new AbortController();

@@ -1,5 +1,5 @@
-/** A real ACME authority on loopback (Pebble, with a DNS server of its own), where there is one: `.ci/run` brings it. */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+/** A real ACME authority on loopback (Pebble, with a DNS server of its own). */
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -7,14 +7,6 @@ import { join } from 'node:path';
 import { createCertificateAuthority, issueCertificate } from '../../api/server/access/pki.ts';
 import { eventually } from './eventually.ts';
 import { freePorts } from './free-port.ts';
-
-export const hasPebble = (() => {
-  try {
-    return execFileSync('pebble', ['-help'], { stdio: 'pipe' }).length >= 0;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== 'ENOENT';
-  }
-})();
 
 export interface AcmeServerOptions {
   /** Where it looks for hosts, by HTTP. */

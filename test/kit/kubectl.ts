@@ -1,4 +1,5 @@
 /** A real API server over TLS on a memory store, and the real kubectls of this machine to talk to it. */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, realpathSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -13,6 +14,7 @@ import { collectionPath } from '../../client/resource-path.ts';
 import { TestServer } from '../api/server/test-server.ts';
 import { Lines } from './lines.ts';
 import { measuredAgents } from './measured-agents.ts';
+import { howToInstall, type Prerequisite } from './prerequisites.ts';
 import { type Run, type RunOptions, Shell } from './shell.ts';
 import { testAuthority } from './test-authority.ts';
 
@@ -148,10 +150,22 @@ const oldestPromised = 27;
 
 /** Those of `kubectls()` that every verb is promised for; may be empty. */
 export function promisedKubectls(): string[] {
-  return kubectls().filter((binary) => {
-    const output = execFileSync(binary, ['version', '--client', '-o', 'json'], { encoding: 'utf8' });
-    return Number(/"gitVersion": "v1\.(\d+)/.exec(output)?.[1]) >= oldestPromised;
-  });
+  return kubectls().filter((binary) => minorVersionOf(binary) >= oldestPromised);
+}
+
+export function supportedKubectl(): Prerequisite {
+  return {
+    isMet: promisedKubectls().length > 0,
+    reason: `no kubectl 1.${oldestPromised} or newer is on the PATH; ${howToInstall}`,
+  };
+}
+
+/** From the file name where it has one: starting a kubectl costs a tenth of a second. */
+function minorVersionOf(binary: string): number {
+  const named = /kubectl\.1\.(\d+)$/.exec(binary)?.[1];
+  if (named) return Number(named);
+  const output = execFileSync(binary, ['version', '--client', '-o', 'json'], { encoding: 'utf8' });
+  return Number(/"gitVersion": "v1\.(\d+)/.exec(output)?.[1]);
 }
 
 function readable(directory: string): string[] {

@@ -4,7 +4,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const longest = [
   'test/api/server/kubectl-matrix.test.ts',
   'test/controllers/kubernetes/same-as-kubernetes.test.ts',
-  'test/processes.test.ts',
+  'test/e2e/systemd.test.ts',
+  'test/e2e/smoke.test.ts',
 ];
 
 export class LongestFirst extends BaseSequencer {

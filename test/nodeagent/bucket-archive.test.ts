@@ -1,5 +1,6 @@
 /** Against a real MinIO, where there is one (`.ci/run` brings it). */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,14 +9,7 @@ import { BucketArchive, settingsIn } from '../../nodeagent/logs/archive/bucket-a
 import { archivePlace } from '../../nodeagent/logs/archive/open-archive.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
-
-const hasMinio = (() => {
-  try {
-    return execFileSync('minio', ['--version'], { stdio: 'pipe' }).length > 0;
-  } catch {
-    return false;
-  }
-})();
+import { needs, program } from '../kit/prerequisites.ts';
 
 it('is named by a path or a bucket', () => {
   expect(archivePlace('/srv/logs')).toEqual({ directory: '/srv/logs' });
@@ -35,7 +29,7 @@ it('takes credentials as AWS and editors write them', () => {
   });
 });
 
-describe.runIf(hasMinio)('a bucket', () => {
+describe('a bucket', needs(program('minio')), () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-test-bucket-'));
   const credentials = join(directory, 'credentials');
   let minio: ChildProcess;

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, promisedKubectls } from '../../kit/kubectl.ts';
+import { KubectlServer, promisedKubectls, supportedKubectl } from '../../kit/kubectl.ts';
+import { needs } from '../../kit/prerequisites.ts';
 
 const job = (name: string, spec: object = {}, container: object = {}) => ({
   apiVersion: 'gantry.dev/v1',
@@ -36,7 +37,7 @@ async function refused(...args: string[]): Promise<string> {
   return output;
 }
 
-describe.runIf(promised.length > 0)('the newest kubectl', () => {
+describe('the newest kubectl', needs(supportedKubectl()), () => {
   test('finds the kinds again with a warm cache', async () => {
     const line = /^jobs\s+gj\s+gantry\.dev\/v1\s+true\s+Job$/m;
     expect(await kubectl('api-resources')).toMatch(line);

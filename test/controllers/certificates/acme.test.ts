@@ -1,4 +1,5 @@
 /** Certificates by a real ACME authority (Pebble), through a real HAProxy, from the real API server. */
+
 import { X509Certificate } from 'node:crypto';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,15 +7,16 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ConfigMap, Event, Ingress, Secret } from '../../../api/kinds/resources.ts';
-import { AcmeServer, hasPebble } from '../../kit/acme-server.ts';
+import { AcmeServer } from '../../kit/acme-server.ts';
 import { eventually, patience } from '../../kit/eventually.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 import { ControlPlane } from '../control-plane.ts';
 import { reportProxy, startWayIn } from './way-in.ts';
 
 const namespace = 'default';
 const customerKey = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W';
 
-describe.runIf(hasPebble)('an ACME authority', () => {
+describe('an ACME authority', needs(program('pebble')), () => {
   let plane: ControlPlane;
   let wayIn: Awaited<ReturnType<typeof startWayIn>>;
   let authority: AcmeServer;

@@ -2,7 +2,7 @@
  * A cluster whose workloads are looked after by Gantry's controllers, or by Kubernetes' own kube-controller-manager. API
  * server, scheduler and all else are Gantry's in both.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -43,15 +43,6 @@ const ofNodes: Record<string, string> = {
 /** Nobody hears of the others' nodes, and nobody misses them. */
 const renewMs = 1000;
 export const silentAfterSeconds = 10;
-
-export function hasKubernetesControllers(): boolean {
-  try {
-    execFileSync(program, ['--version'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 export class ComparedCluster {
   readonly client: Client;

@@ -2,11 +2,13 @@
  * What becomes of workloads whose node falls silent, with Gantry's controllers and with Kubernetes' own. Needs
  * kube-controller-manager.
  */
+
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Namespace, Node } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { eventually, patience } from '../../kit/eventually.ts';
-import { ComparedCluster, hasKubernetesControllers } from './compared-cluster.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
+import { ComparedCluster } from './compared-cluster.ts';
 import { endStateOf } from './end-state.ts';
 import { type Scenario, Stage, template } from './scenario.ts';
 
@@ -74,7 +76,7 @@ const scenarios: readonly LossScenario[] = [
   },
 ];
 
-describe.skipIf(!hasKubernetesControllers())('when a node is lost', () => {
+describe('when a node is lost', needs(program('kube-controller-manager')), () => {
   let clusters: ComparedCluster[];
   const everywhere = (act: (cluster: ComparedCluster) => Promise<unknown>) => Promise.all(clusters.map(act));
   const cordon = (unschedulable: boolean) =>

@@ -2,12 +2,14 @@
  * What Gantry's controllers make of Kubernetes' workloads is what Kubernetes' own make of them: the same scenarios, once
  * with each, end in the same objects. Needs kube-controller-manager.
  */
+
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Namespace } from '../../../api/kinds/resources.ts';
 import { patience } from '../../kit/eventually.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 import { autoscalers } from './autoscalers.ts';
 import { batchJobs } from './batch-jobs.ts';
-import { ComparedCluster, hasKubernetesControllers } from './compared-cluster.ts';
+import { ComparedCluster } from './compared-cluster.ts';
 import { cronJobs } from './cron-jobs.ts';
 import { daemonSets } from './daemon-sets.ts';
 import { deployments } from './deployments.ts';
@@ -28,7 +30,7 @@ const scenarios = [
   ...autoscalers,
 ];
 
-describe.skipIf(!hasKubernetesControllers())('workloads end as with kube-controller-manager', () => {
+describe('workloads end as with kube-controller-manager', needs(program('kube-controller-manager')), () => {
   let clusters: ComparedCluster[];
   beforeAll(async () => {
     clusters = await Promise.all([ComparedCluster.start('gantry'), ComparedCluster.start('kubernetes')]);

@@ -225,13 +225,14 @@ describe.each([
     expect(readdirSync(join(rootDirectory, isConfined ? 'c' : 'p'))).toEqual([]);
   });
 
-  it.runIf(driver === 'unconfined')('has ended what it killed when the deletion is over', async () => {
-    for (let round = 0; round < 100; round++) {
-      const { cid, pid } = await run('sleep 1000');
-      await runtime.delete(cid);
-      expect(() => process.kill(pid, 0)).toThrow(/ESRCH/);
-    }
-  });
+  if (driver === 'unconfined')
+    it('has ended what it killed when the deletion is over', async () => {
+      for (let round = 0; round < 100; round++) {
+        const { cid, pid } = await run('sleep 1000');
+        await runtime.delete(cid);
+        expect(() => process.kill(pid, 0)).toThrow(/ESRCH/);
+      }
+    });
 
   it('has in its rotated log what it wrote before, and in the new one what comes after', async () => {
     const over = `/tmp/${marker}-over`;
@@ -248,34 +249,36 @@ describe.each([
   });
 
   // A plain process writes into the file itself: what comes while that is copied is lost.
-  it.runIf(isConfined)('loses no line when its log is rotated while it writes', async () => {
-    const over = `/tmp/${marker}-over`;
-    const { cid, pid } = await run(
-      `i=0; until [ -e ${over} ]; do i=$((i+1)); echo $i; [ $((i % 100)) != 0 ] || sleep 0.01; done; echo end`,
-    );
-    await eventually('something is written', async () => (await logText(cid)) !== '');
-    await rotateLog(runtime, cid, logOf(cid));
-    await eventually('it writes on', () => readFileSync(logOf(cid), 'utf8') !== '');
-    writeFileSync(`/proc/${pid}/root${over}`, '');
-    await exitOf(cid);
-    await eventually('all is written', () => readFileSync(logOf(cid), 'utf8').includes('end\n'));
-    const lines = (await logText(cid, [`${logOf(cid)}.1`, logOf(cid)])).split('\n');
-    const count = lines.length - 2;
-    expect(lines).toEqual([...Array.from({ length: count }, (_, index) => `${index + 1}`), 'end', '']);
-    await runtime.delete(cid);
-  });
+  if (isConfined)
+    it('loses no line when its log is rotated while it writes', async () => {
+      const over = `/tmp/${marker}-over`;
+      const { cid, pid } = await run(
+        `i=0; until [ -e ${over} ]; do i=$((i+1)); echo $i; [ $((i % 100)) != 0 ] || sleep 0.01; done; echo end`,
+      );
+      await eventually('something is written', async () => (await logText(cid)) !== '');
+      await rotateLog(runtime, cid, logOf(cid));
+      await eventually('it writes on', () => readFileSync(logOf(cid), 'utf8') !== '');
+      writeFileSync(`/proc/${pid}/root${over}`, '');
+      await exitOf(cid);
+      await eventually('all is written', () => readFileSync(logOf(cid), 'utf8').includes('end\n'));
+      const lines = (await logText(cid, [`${logOf(cid)}.1`, logOf(cid)])).split('\n');
+      const count = lines.length - 2;
+      expect(lines).toEqual([...Array.from({ length: count }, (_, index) => `${index + 1}`), 'end', '']);
+      await runtime.delete(cid);
+    });
 
   // Plain processes have no limits and hide nothing.
   if (!isConfined) return;
 
-  it.runIf(driver === 'oci')('does not call started what was killed before its start', async () => {
-    const spec = specOf('sleep 1000');
-    await runtime.create(spec);
-    await runtime.signal(spec.cid, 'KILL');
-    await eventually('it is dead', async () => (await processes(spec.cid)) === 0);
-    expect(await runtime.start(spec.cid)).toMatchObject({ reason: 'ContainerCannotRun' });
-    await runtime.delete(spec.cid);
-  });
+  if (driver === 'oci')
+    it('does not call started what was killed before its start', async () => {
+      const spec = specOf('sleep 1000');
+      await runtime.create(spec);
+      await runtime.signal(spec.cid, 'KILL');
+      await eventually('it is dead', async () => (await processes(spec.cid)) === 0);
+      expect(await runtime.start(spec.cid)).toMatchObject({ reason: 'ContainerCannotRun' });
+      await runtime.delete(spec.cid);
+    });
 
   it('kills what eats more memory than its limit: out of memory, 137', async () => {
     const eat = 'BEGIN { s = "0123456789"; while (length(s) < 100000000) s = s s }';
@@ -348,21 +351,22 @@ describe.each([
   });
 
   // An engine tells the terminal its size only when the command runs.
-  it.runIf(driver === 'oci')('has told a terminal its size before a command looks at it', async () => {
-    const { cid } = await run('sleep 1000');
-    for (const size of [{ columns: 91, rows: 33 }, undefined]) {
-      const script = 'stty size 2>/dev/null; echo over';
-      const command = await runtime.exec(cid, wish({ command: ['sh', '-c', script], tty: true }));
-      const said = text(command.stdout);
-      // Long after it could have begun, as over a slow line.
-      await sleep(systemClock, 300);
-      if (size) await command.resize(size);
-      await command.exited;
-      // Who never tells a size gets his command all the same.
-      expect(await said).toMatch(size ? /^33 91\r\nover\r\n$/ : /over\r\n$/);
-    }
-    await runtime.delete(cid);
-  });
+  if (driver === 'oci')
+    it('has told a terminal its size before a command looks at it', async () => {
+      const { cid } = await run('sleep 1000');
+      for (const size of [{ columns: 91, rows: 33 }, undefined]) {
+        const script = 'stty size 2>/dev/null; echo over';
+        const command = await runtime.exec(cid, wish({ command: ['sh', '-c', script], tty: true }));
+        const said = text(command.stdout);
+        // Long after it could have begun, as over a slow line.
+        await sleep(systemClock, 300);
+        if (size) await command.resize(size);
+        await command.exited;
+        // Who never tells a size gets his command all the same.
+        expect(await said).toMatch(size ? /^33 91\r\nover\r\n$/ : /over\r\n$/);
+      }
+      await runtime.delete(cid);
+    });
 
   it('ends a command when the one it runs for goes away', async () => {
     const { cid } = await run('exec sleep 1000');

@@ -10,6 +10,7 @@ import { newHandedTask } from '../../../nodeagent/executors/handed-task.ts';
 import { MessageBox } from '../../../nodeagent/executors/message-box.ts';
 import { endText, isHeldBy } from '../../../nodeagent/executors/socket-owner.ts';
 import { container, record, task } from '../../kit/nodeagent-objects.ts';
+import { linux, needs } from '../../kit/prerequisites.ts';
 
 const ids = { executor_id: { value: 'e' }, framework_id: { value: 'f' } };
 const status = {
@@ -120,7 +121,7 @@ describe('the other end of a connection', () => {
     expect(endText('::ffff:127.0.0.1', 80)).toBe('0100007F:0050');
   });
 
-  it.runIf(process.platform === 'linux')('belongs to the process that has made it', async () => {
+  it('belongs to the process that has made it', needs(linux), async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as AddressInfo;

@@ -11,6 +11,7 @@ import { Executors } from '../../../nodeagent/executors/executors.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { record, task } from '../../kit/nodeagent-objects.ts';
+import { linux, needs } from '../../kit/prerequisites.ts';
 
 const ids = { framework_id: { value: 'f' }, executor_id: { value: 'e' } };
 const executorOf = { framework: '{"id":{"value":"f"}}', info: '{"executor_id":{"value":"e"}}' };
@@ -21,7 +22,7 @@ const guest = task({
   },
 });
 
-describe.runIf(process.platform === 'linux')('the executors of a node', () => {
+describe('the executors of a node', needs(linux), () => {
   const rootDirectory = mkdtempSync(join(tmpdir(), 'gantry-executors-'));
   let executor: TaskRecord;
   let executors: Executors;

@@ -8,7 +8,8 @@ import { GpuCell, type GpuNode, type GpuShape, isShared } from '../../../schedul
 import { makePolicy, type PolicyName, policyNames } from '../../../scheduler/sim/gpu-policies.ts';
 import { inflate, renamed, runGpuStudy } from '../../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../../scheduler/sim/openb.ts';
-import { hasOpenb, readOpenb } from './openb-data.ts';
+import { needs } from '../../kit/prerequisites.ts';
+import { openbTraces, readOpenb } from './openb-data.ts';
 
 const shape = (gpus: number, gpuMilli: number, more: Partial<GpuShape> = {}): GpuShape => ({
   cpuMilli: 1000,
@@ -153,8 +154,9 @@ describe('the published table', () => {
     return mean(values);
   };
 
-  test.runIf(hasOpenb).each(policyNames)(
+  test.each(policyNames)(
     '%s is within 0.5 points of it in the mean of three seeds',
+    needs(openbTraces),
     (name) => {
       const nodes = openbNodes(readOpenb('openb_node_list_gpu_node.csv'), 'nodes');
       const workload = openbTasks(readOpenb('openb_pod_list_default.csv'), 'default');

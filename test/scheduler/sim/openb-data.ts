@@ -1,14 +1,20 @@
 /** Where the traces for tests are, if they are: GANTRY_DATA, or ../shared/data beside the repository. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import type { Prerequisite } from '../../kit/prerequisites.ts';
 
 const directory = join(
   process.env['GANTRY_DATA'] ?? resolve(import.meta.dirname, '../../../../shared/data'),
   'openb',
 );
 
-/** Tests that need the traces are skipped without them. */
-export const hasOpenb = existsSync(directory);
+/** Optional, because the traces are not part of the repository. */
+export const openbTraces: Prerequisite = {
+  isMet: existsSync(directory),
+  reason: 'the openb traces are missing; set GANTRY_DATA to the directory that contains openb/',
+  isOptional: true,
+};
 
 export function readOpenb(file: string): string {
   return readFileSync(join(directory, file), 'utf8');

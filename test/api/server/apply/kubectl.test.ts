@@ -1,6 +1,8 @@
 /** Server-side apply by the oldest and the newest kubectl of this machine. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, promisedKubectls } from '../../../kit/kubectl.ts';
+import { KubectlServer, promisedKubectls, supportedKubectl } from '../../../kit/kubectl.ts';
+import { needs } from '../../../kit/prerequisites.ts';
 
 let server: KubectlServer;
 beforeAll(async () => {
@@ -23,7 +25,7 @@ const job = (name: string, spec: object = {}) => ({
   },
 });
 
-describe.runIf(promised.length > 0).each(ends)('%s', (binary) => {
+describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
   const suffix = /[\d.]*$/.exec(binary)![0].replaceAll('.', '-');
   const run = async (expected: number, ...args: string[]): Promise<string> => {
     const { exitCode, output } = await server.run(binary, ...args);

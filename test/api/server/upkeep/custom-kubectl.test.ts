@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { KubectlServer, promisedKubectls } from '../../../kit/kubectl.ts';
+import { KubectlServer, promisedKubectls, supportedKubectl } from '../../../kit/kubectl.ts';
+import { needs } from '../../../kit/prerequisites.ts';
 
 const promised = promisedKubectls();
 const newest = promised.at(-1) ?? 'kubectl';
@@ -32,7 +33,7 @@ async function refused(...args: string[]): Promise<string> {
   return output;
 }
 
-describe.runIf(promised.length > 0)('kubectl and the CronTab of the documentation', () => {
+describe('kubectl and the CronTab of the documentation', needs(supportedKubectl()), () => {
   test('applies the definition, then an object, and sees no change when it does so again', async () => {
     expect(await kubectl('apply', '-f', files.definition)).toContain('crontabs.stable.example.com created');
     await kubectl('wait', '--for=condition=Established', 'crd/crontabs.stable.example.com', '--timeout=5s');

@@ -1,0 +1,20 @@
+#!/bin/sh
+# Installs the programs that the integration and end-to-end tests run. Quick when nothing is missing.
+# Debian's packages need root. The programs that Debian lacks, or has only in old versions, come from conda-forge through
+# micromamba, into a directory that vitest.config.ts appends to the PATH.
+set -eu
+cd "$(dirname "$0")/.."
+sh cluster/system-packages.sh
+
+tools=$PWD/node_modules/.cache/test-tools
+packages="kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 traefik=3.7.1"
+[ "$(cat "$tools/.packages" 2>/dev/null)" != "$packages" ] || exit 0
+if ! command -v micromamba >/dev/null; then
+  echo "micromamba is not installed, so tests that need these programs are skipped: $packages" >&2
+  exit 0
+fi
+echo "installing from conda-forge: $packages" >&2
+rm -rf "$tools"
+# shellcheck disable=SC2086
+micromamba create --yes --quiet --prefix "$tools" --override-channels --channel conda-forge $packages >/dev/null
+echo "$packages" >"$tools/.packages"

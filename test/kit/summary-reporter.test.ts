@@ -1,0 +1,56 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { execa } from 'execa';
+import { expect, it, onTestFinished } from 'vitest';
+
+const here = import.meta.dirname;
+
+/** Runs the real Vitest on one file with this body. */
+async function run(body: string, { isCi }: { isCi: boolean }) {
+  const directory = await mkdtemp(join(tmpdir(), 'gantry-reporter-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const config = `import { SummaryReporter } from '${here}/summary-reporter.ts';
+    export default { test: { globals: true, reporters: [new SummaryReporter()] } };`;
+  await writeFile(join(directory, 'vitest.config.mjs'), config);
+  const imports = `import { needs, onRequest, program } from '${here}/prerequisites.ts';`;
+  await writeFile(join(directory, 'a.test.js'), `${imports}\n${body}`);
+  const vitest = resolve(here, '../../node_modules/vitest/vitest.mjs');
+  const options = { cwd: directory, reject: false, env: { CI: isCi ? 'true' : '' } } as const;
+  const { stdout, exitCode } = await execa(process.execPath, [vitest, 'run'], options);
+  return { lines: stdout.split('\n'), exitCode };
+}
+
+const skips = `
+  it('runs', needs(program('sh')), () => {});
+  describe('tool', needs(program('no-such-tool')), () => describe('inner', () => it('works', () => {})));
+  it('long', needs(onRequest('GANTRY_NEVER_SET')), () => {});
+  it.skip('forgotten', () => {});`;
+
+it('prints each skip with its reason, and counts skips in the last line', async () => {
+  expect(await run(skips, { isCi: false })).toEqual({
+    exitCode: 0,
+    lines: [
+      'skipped: a.test.js > tool > inner > works: no-such-tool is not on the PATH; run "sh test/install-tools.sh"',
+      'skipped: a.test.js > long: runs only with GANTRY_NEVER_SET=1',
+      'skipped: a.test.js > forgotten: no reason given; skip with needs()',
+      '1 passed, 0 failed, 3 skipped',
+    ],
+  });
+});
+
+it('fails in CI on every skip but an optional one', async () => {
+  const { lines, exitCode } = await run(skips, { isCi: true });
+  expect(lines.map((line) => line.split(':')[0])).toEqual([
+    'UNEXPECTED SKIP',
+    'skipped',
+    'UNEXPECTED SKIP',
+    '1 passed, 2 failed, 1 skipped',
+  ]);
+  expect(exitCode).toBe(1);
+});
+
+it('counts a failed hook as a failure, not as skips', async () => {
+  const body = `describe('broken', () => { beforeAll(() => { throw new Error('no'); }); it('a', () => {}); });`;
+  expect(await run(body, { isCi: false })).toEqual({ exitCode: 1, lines: ['0 passed, 1 failed, 0 skipped'] });
+});

@@ -1,0 +1,69 @@
+/**
+ * Sorts the test files into suites. `npm test` runs `unit` and `smoke`; `npm run test:full` adds `integration` and `e2e`.
+ * A file outside test/e2e is an integration test if it starts another program through one of the kits below, or is listed as slow.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+
+const root = resolve(import.meta.dirname, '..');
+
+const kitsThatStartPrograms = [
+  'test/kit/acme-server.ts',
+  'test/kit/api-server-process.ts',
+  'test/kit/browser.ts',
+  'test/kit/etcd.ts',
+  'test/kit/kubectl.ts',
+  'test/kit/registry.ts',
+  'test/controllers/ingress/proxy.ts',
+  'test/controllers/kubernetes/compared-cluster.ts',
+];
+
+/** These start programs without a kit, or compute for more than about ten seconds. */
+const slow = [
+  'test/api/fuzz/fuzz.test.ts',
+  'test/cli/process.test.ts',
+  'test/cluster/members/membership.test.ts',
+  'test/cluster/questions/policies.test.ts',
+  'test/controllers/certificate-signer/chains.test.ts',
+  'test/controllers/main.test.ts',
+  'test/docs/several-machines.test.ts',
+  'test/nodeagent/bucket-archive.test.ts',
+  'test/processes.test.ts',
+  'test/scheduler/sim/gpu-study.test.ts',
+  'test/store/embedded-crash.test.ts',
+];
+
+const smoke = ['test/e2e/smoke.test.ts'];
+
+const testFiles = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => `test/${file}`);
+
+const knownImports = new Map<string, string[]>();
+
+/** The files under test/ that this one imports. */
+function importsOf(file: string): string[] {
+  const found =
+    knownImports.get(file) ??
+    [...readFileSync(join(root, file), 'utf8').matchAll(/^import (?!type )[^;]*?from '(\.[^']+\.ts)';/gm)]
+      .map(([, target = '']) => join(dirname(file), target))
+      .filter((target) => target.startsWith('test/'));
+  knownImports.set(file, found);
+  return found;
+}
+
+function startsPrograms(file: string): boolean {
+  const reached = new Set([file]);
+  for (const each of reached) for (const target of importsOf(each)) reached.add(target);
+  return kitsThatStartPrograms.some((kit) => reached.has(kit));
+}
+
+function suiteOf(file: string): 'unit' | 'smoke' | 'integration' | 'e2e' {
+  if (smoke.includes(file)) return 'smoke';
+  if (file.startsWith('test/e2e/')) return 'e2e';
+  return slow.includes(file) || startsPrograms(file) ? 'integration' : 'unit';
+}
+
+export function filesOf(suite: ReturnType<typeof suiteOf>): string[] {
+  return testFiles.filter((file) => suiteOf(file) === suite);
+}
