@@ -75,9 +75,10 @@ class Return {
     const { key, modRevision } = item;
     const old = this.#saved.objects.get(key);
     if (this.#stays(item)) {
-      const isWish = old && makerOf(item) === undefined && !found.has(item.kindId);
+      const isWish = old && makerOf(item) === undefined && !found.has(item.kindId) && !isFormer(old, item);
       (isWish ? this.#back : this.#kept).add(key);
-      const object = isWish && wishedAgain(old, item);
+      const object =
+        item.kindId === claims ? this.#withoutRemovedOwners(item) : isWish && wishedAgain(old, item);
       return object ? { ...putStep(item, object), told: { effect: 'change', object } } : undefined;
     }
     if (old && item.kindId !== tasks && this.#comesBack(old)) {
@@ -85,6 +86,18 @@ class Return {
       return { key, modRevision, value: old.value, told: { effect: 'change', object: old.object } };
     }
     return endStep(item, this.#end, makerOf(item) === undefined || item.kindId === tasks);
+  }
+
+  /** The garbage collector would delete a claim together with an owner that the restore removes. Undefined: it has none. */
+  #withoutRemovedOwners({ object }: Item): AnyObject | undefined {
+    const { ownerReferences: before = [], ...metadata } = object.metadata;
+    const ownerReferences = before.filter(({ uid }) => {
+      const owner = this.#now.withUid(uid);
+      // A claim of a task is ephemeral, or is already being deleted by a scale-down.
+      return !owner || owner.kindId === tasks || this.#stays(owner);
+    });
+    if (ownerReferences.length === before.length) return undefined;
+    return { ...object, metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata };
   }
 
   /** For an object that there was. */
@@ -138,6 +151,11 @@ class Return {
         if (isClaim(record) && holders.has(holderOf(record))) wanted.set(record.key, record);
     return recordSteps(wanted, [...this.#now.records.values()].filter(isClaim));
   }
+}
+
+/** The backup has an earlier namespace of this name that was being deleted: restoring that would delete the new claims. */
+function isFormer({ object: { metadata } }: Item, item: Item): boolean {
+  return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
 }
 
 /** `item` as it was wished for; undefined when that is what it is. What was seen of it since stays true. */

@@ -1,8 +1,10 @@
 /** A backup is made and put back while the cluster runs, in the same cluster and in a new one. */
 import { afterEach, expect, it } from 'vitest';
+import { names } from '../../../../api/kinds/names.ts';
 import { systemClock } from '../../../../api/meta/clock.ts';
 import { silentLogger } from '../../../../api/meta/logger.ts';
 import { seededRandom } from '../../../../api/meta/random.ts';
+import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
@@ -121,6 +123,45 @@ it('keeps claims that came since: they hold data', async () => {
   expect((await server.get('/api/v1/namespaces/shop/persistentvolumeclaims/data')).status).toBe(200);
   expect((await server.get('/api/v1/namespaces/shop')).status).toBe(200);
   expect((await server.get('/api/v1/namespaces/shop/configmaps/late')).status).toBe(404);
+});
+
+const claimSpec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+
+it('detaches a claim from a job that it removes, so that the garbage collector keeps the claim', async () => {
+  const server = await start();
+  const { body: early } = await server.post(`${gantry}/jobs`, job('early'));
+  const backup = await backupOf(server);
+  const { body: late } = await server.post(`${gantry}/jobs`, job('late'));
+  for (const { name, uid } of [early.metadata, late.metadata]) {
+    const ownerReferences = [{ apiVersion: 'gantry.dev/v1', kind: 'Job', name, uid, controller: true }];
+    await server.post(`${core}/persistentvolumeclaims`, {
+      metadata: { name, ownerReferences },
+      spec: claimSpec,
+    });
+  }
+  await server.post('/restore', backup);
+  const ownersOf = async (name: string) =>
+    (await server.get(`${core}/persistentvolumeclaims/${name}`)).body.metadata.ownerReferences;
+  expect(await ownersOf('early')).toHaveLength(1);
+  expect(await ownersOf('late')).toBeUndefined();
+  expect((await server.post('/restore', backup)).body.changes).toEqual([]);
+});
+
+it('does not delete a namespace with claims because an earlier one of its name was being deleted', async () => {
+  const server = await start();
+  const shop = '/api/v1/namespaces/shop';
+  await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+  await server.delete(shop);
+  const backup = await backupOf(server);
+  const key = storeKey(names.Namespace, 'shop');
+  await server.store.transact({ compares: [], operations: [{ type: 'delete', key }] });
+  expect((await server.get(shop)).status).toBe(404);
+  await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+  await server.get(shop);
+  await server.post(`${shop}/persistentvolumeclaims`, { metadata: { name: 'data' }, spec: claimSpec });
+  await server.post('/restore', backup);
+  const { body } = await server.get(shop);
+  expect([body.metadata.deletionTimestamp, body.status.phase]).toEqual([undefined, 'Active']);
 });
 
 it('gives a service its address back, and others none that is taken', async () => {
