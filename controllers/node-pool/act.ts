@@ -1,6 +1,7 @@
 /** Does what was decided about the machines of a pool. Each step can be repeated, and cut off anywhere. */
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { Node, type NodePool, Task } from '../../api/kinds/resources.ts';
+import { Node, type NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { evictTask } from '../../client/evict-task.ts';
@@ -26,6 +27,7 @@ async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
   switch (step.do) {
     case 'provision':
     case 'release':
+      if (step.do === 'release' && (await holdsData(step.machine.node, means))) return;
       means.calls.start(pool, { verb: step.do, machine: step.machine, client });
       return;
     case 'furnish':
@@ -45,7 +47,8 @@ async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
       await evict(step.task, means);
       return;
     case 'deleteEmpty':
-      if (await isEmpty(step.node, means)) await remove(step.node, means);
+      if ((await isEmpty(step.node, means)) && !(await holdsData(step.node.metadata.name, means)))
+        await remove(step.node, means);
       return;
     case 'delete':
       await remove(step.node, means);
@@ -88,6 +91,13 @@ async function evict(task: Task, { context, onRefusal }: Means): Promise<void> {
 async function isEmpty({ metadata }: Node, { context, mustLeave }: Means): Promise<boolean> {
   const { items } = await context.client.list(Task, { fieldSelector: `spec.nodeName=${metadata.name}` });
   return !items.some(mustLeave);
+}
+
+/** Asks the API server, because the cache may not have the newest volume yet. Its event brings the pool back. */
+async function holdsData(node: string | undefined, { context }: Means): Promise<boolean> {
+  if (node === undefined) return false;
+  const { items } = await context.client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
+  return items.some((volume) => nodeWithDataOf(volume) !== undefined);
 }
 
 async function remove({ metadata: { name, uid } }: Node, { context }: Means): Promise<void> {

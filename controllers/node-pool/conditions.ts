@@ -6,6 +6,8 @@ export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arrivin
   machines: readonly Machine[];
   /** Nodes that are wanted, were not asked for before, and are not there. */
   lacking: number;
+  /** By machine id: why a machine that would be released is kept for its volumes. */
+  keptForData: ReadonlyMap<string, string>;
   problem: string | undefined;
   nowMs: number;
 }
@@ -42,7 +44,7 @@ function provisioned(max: number, summary: PoolSummary): NewCondition {
   };
 }
 
-function released({ machines }: PoolSummary): NewCondition {
+function released({ machines, keptForData }: PoolSummary): NewCondition {
   const failing = machines.find(({ phase, failures = 0 }) => phase === 'Returning' && failures > 0);
   const leaving = machines.find(({ phase, message }) => phase === 'Leaving' && message !== undefined);
   const isNot = (reason: string, { id, message }: Machine): NewCondition => ({
@@ -53,6 +55,8 @@ function released({ machines }: PoolSummary): NewCondition {
   });
   if (failing) return isNot('NotReturned', failing);
   if (leaving) return isNot('TasksStay', leaving);
+  const kept = machines.find(({ id, phase }) => phase === 'Joined' && keptForData.has(id));
+  if (kept) return isNot('HoldsVolumes', kept);
   return {
     type: 'Released',
     status: 'True',

@@ -5,7 +5,8 @@
 import { durationMs } from '../../api/kinds/human-duration.ts';
 import { machinesLacking } from '../../api/kinds/nodes/pool-arrivals.ts';
 import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
-import type { Machine, NodePool } from '../../api/kinds/resources.ts';
+import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';
+import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
@@ -24,7 +25,7 @@ export interface PoolDecision {
 }
 
 /** Of a machine that is to leave: whoever is told about it wants no longer list. */
-const namedTasks = 3;
+const namedAtMost = 3;
 
 export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   const { spec, status, metadata } = pool;
@@ -39,18 +40,31 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   const prefix = idPrefix(pool);
   const matches = matchNodes(pool, view.nodes, nowMs);
   const leaving = new Set(status.leaving);
-  const sightOf = ({ machine, node }: Match, at: number): Sight => ({
-    node,
-    isGone: machine.node !== undefined && view.isGone(machine.node),
-    isLost: node !== undefined && view.isLost(node),
-    isToLeave: isOver || (node !== undefined && leaving.has(node.metadata.name)),
-    answer: view.answerOf(machine),
-    isCalled: view.isCalled(machine),
-    remark: silenceOf({ machine, node }, terms) ?? remarkOn(machine, prefix, view),
-    // They stand in the order in which they were asked for, or came.
-    mayBeAnother:
-      machine.node === undefined && matches.slice(at + 1).some((other) => isNameless(other.machine, prefix)),
-  });
+  /** By id of a machine that would be released if it held no volume data: why it is kept. */
+  const keptForData = new Map<string, string>();
+  const sightOf = ({ machine, node }: Match, at: number): Sight => {
+    const isGone = machine.node !== undefined && view.isGone(machine.node);
+    const isLost = node !== undefined && view.isLost(node);
+    const volumes = machine.node === undefined ? [] : view.volumesOn(machine.node);
+    const isToLeave = isOver || (node !== undefined && leaving.has(node.metadata.name));
+    const isIdle = node !== undefined && view.tasksOn(node.metadata.name).length === 0;
+    const isSurplus = isIdle && matches.length > spec.min;
+    const isSilent = node !== undefined && isMarkedUnreachable(node);
+    const isHeld = volumes.length > 0 && (isGone || isSilent || isToLeave || isSurplus);
+    if (isHeld) keptForData.set(machine.id, keptFor(volumes));
+    return {
+      ...{ node, isGone, isLost, isToLeave },
+      holdsData: volumes.length > 0,
+      answer: view.answerOf(machine),
+      isCalled: view.isCalled(machine),
+      remark:
+        keptForData.get(machine.id) ?? silenceOf({ machine, node }, terms) ?? remarkOn(machine, prefix, view),
+      // They stand in the order in which they were asked for, or came.
+      mayBeAnother:
+        machine.node === undefined &&
+        matches.slice(at + 1).some((other) => isNameless(other.machine, prefix)),
+    };
+  };
   const tally = new Tally(pool, nowMs);
   const next = matches.flatMap((match, at) => {
     const sight = sightOf(match, at);
@@ -79,7 +93,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   };
   const told = tally.told();
   const decided = { ...withoutTally(status), ...told, ...counts, machines };
-  const conditions = poolConditions(pool, { ...decided, lacking, problem: view.problem, nowMs });
+  const conditions = poolConditions(pool, { ...decided, lacking, keptForData, problem: view.problem, nowMs });
   return {
     status: { ...decided, conditions },
     steps: decideSteps(all, view),
@@ -92,6 +106,12 @@ function withoutTally(status: NodePool['status']): NodePool['status'] {
   return rest;
 }
 
+function keptFor(volumes: readonly PersistentVolume[]): string {
+  const named = volumes.map(volumeWithClaim).sort().slice(0, namedAtMost).join(', ');
+  const more = volumes.length > namedAtMost ? ` and ${volumes.length - namedAtMost} more` : '';
+  return `is kept because it holds the data of volume ${named}${more}; to release it, delete the claims and any retained volumes`;
+}
+
 function silenceOf({ machine, node }: Match, { lostAfter }: Terms): string | undefined {
   if (machine.phase !== 'Joined' || !node || !isMarkedUnreachable(node)) return undefined;
   return `is not heard of: it is returned after ${lostAfter} of that, unless much of the cluster is silent`;
@@ -101,11 +121,11 @@ function remarkOn(machine: Machine, prefix: string, view: PoolView): string | un
   if (machine.phase === 'Leaving' && machine.node !== undefined) {
     const tasks = view.tasksOn(machine.node);
     if (tasks.length === 0) return undefined;
-    const words = tasks.slice(0, namedTasks).map((task) => {
+    const words = tasks.slice(0, namedAtMost).map((task) => {
       const refusal = view.refusalOf(task);
       return refusal === undefined ? keyOf(task) : `${keyOf(task)} (${refusal})`;
     });
-    const more = tasks.length > namedTasks ? ` and ${tasks.length - namedTasks} more` : '';
+    const more = tasks.length > namedAtMost ? ` and ${tasks.length - namedAtMost} more` : '';
     return `still has ${words.join(', ')}${more}`;
   }
   return machine.phase === 'Joined' && isNameless(machine, prefix)
@@ -126,9 +146,11 @@ function withoutSurplus(matches: Match[], wanted: number, terms: Terms): Match[]
   });
 }
 
-/** Nodes to reckon with. One that is not heard of any more counts for nothing. */
+/** Nodes to reckon with. A lost one counts only while it is kept for its volumes, as it does for the scheduler. */
 function stayingCount(matches: readonly Match[], view: PoolView): number {
   const stays = ({ machine, node }: Match): boolean =>
-    machine.phase === 'Joined' && node !== undefined && !view.isLost(node);
+    machine.phase === 'Joined' &&
+    node !== undefined &&
+    (!view.isLost(node) || view.volumesOn(node.metadata.name).length > 0);
   return matches.filter(stays).length;
 }

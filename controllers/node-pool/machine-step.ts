@@ -6,6 +6,7 @@
  *        did not join      │ joined after all, or was heard of again, before it was returned
  *
  * Invariant: a machine whose node lives is returned only after the node was emptied and deleted.
+ * Invariant: a machine that holds volume data is never returned.
  */
 import type { Machine, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -24,10 +25,12 @@ export interface Sight {
   isLost: boolean;
   /** It is to be emptied and returned. */
   isToLeave: boolean;
+  /** It holds the only copy of a volume. */
+  holdsData: boolean;
   /** Of the call that its present phase is about. */
   answer: Answer | undefined;
   isCalled: boolean;
-  /** Who is still on its node. */
+  /** Why it is still there. */
   remark: string | undefined;
   /** Its node is not known, and one came that does not say which machine it is: to return this one could take that. */
   mayBeAnother: boolean;
@@ -81,6 +84,8 @@ function awaited(machine: Machine, sight: Sight, terms: Terms): Machine | undefi
 
 function present(machine: Machine, sight: Sight, terms: Terms): Machine {
   const { node, isGone, isLost, isToLeave, remark } = sight;
+  if (sight.holdsData)
+    return withRemark(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), remark);
   if (!node) {
     const why = machine.phase === 'Leaving' ? 'is empty' : 'its node was deleted';
     return isGone ? moved(machine, 'Returning', terms, why) : machine;
@@ -88,7 +93,10 @@ function present(machine: Machine, sight: Sight, terms: Terms): Machine {
   if (isLost) return moved(machine, 'Returning', terms, `was not heard of for ${terms.lostAfter}`);
   const phase = isToLeave ? 'Leaving' : 'Joined';
   if (machine.phase !== phase) return moved(machine, phase, terms);
-  const { message: _message, ...rest } = machine;
+  return withRemark(machine, remark);
+}
+
+function withRemark({ message: _message, ...rest }: Machine, remark: string | undefined): Machine {
   return remark === undefined ? rest : { ...rest, message: remark };
 }
 
@@ -96,6 +104,7 @@ function returned(machine: Machine, sight: Sight, terms: Terms): Machine | undef
   const { node, answer, isCalled, mayBeAnother } = sight;
   // Its node is deleted first.
   if (answer?.ok) return node ? machine : undefined;
+  if (sight.holdsData && !isCalled) return moved(machine, 'Joined', terms, sight.remark);
   if (!node && mayBeAnother) return undefined;
   // It may have tasks by now.
   if (node && isHeard(node) && !isCalled) return joined(machine, node, terms);

@@ -6,7 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { poolFinalizer } from '../../api/kinds/names.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { Job, Node, NodePool, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { nodeOfVolume, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -30,6 +31,7 @@ import type { PoolView } from './view.ts';
 
 const poolIndex = 'pool';
 const machineIndex = 'machine';
+const dataIndex = 'node-with-data';
 
 export function nodePoolController(
   calls = new ProviderCalls({ signal: new AbortController().signal }),
@@ -41,7 +43,13 @@ export function nodePoolController(
       (status.machines ?? []).flatMap(({ id, node }) => (node === undefined ? [id] : [id, node])),
     )
     .index(Task, nodeIndex, nodesOf)
+    .index(PersistentVolume, dataIndex, (volume) => [nodeWithDataOf(volume) ?? []].flat())
     .reads(Job)
+    .watches(PersistentVolume, (volume, { cache }) =>
+      cache(NodePool)
+        .by(machineIndex, nodeOfVolume(volume) ?? '')
+        .map(keyOf),
+    )
     .watches(Node, poolsOf, whenItMatters)
     .watches(Task, ({ spec }, caches) => leavingFrom(spec.nodeName, caches), whenItComesOrGoes)
     .options({ name: 'node-pools' })
@@ -66,11 +74,16 @@ function factsOf({ metadata, spec, status }: Node): unknown {
   return [metadata.labels, metadata.annotations, spec, ready];
 }
 
+/** The pools whose status depends on the tasks of this node: it is leaving, or may be kept for its volumes alone. */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];
+  const holdsData = cache(PersistentVolume).by(dataIndex, node).length > 0;
   const isLeaving = ({ status }: NodePool): boolean =>
     (status.machines ?? []).some((machine) => machine.node === node && machine.phase === 'Leaving');
-  return cache(NodePool).by(machineIndex, node).filter(isLeaving).map(keyOf);
+  return cache(NodePool)
+    .by(machineIndex, node)
+    .filter((pool) => holdsData || isLeaving(pool))
+    .map(keyOf);
 }
 
 const whenItComesOrGoes: Predicate<Task> = (change) =>
@@ -149,6 +162,7 @@ class PoolReconciler {
         cache(Task)
           .by(nodeIndex, node)
           .filter((task) => mustLeave(task, { cache })),
+      volumesOn: (node) => cache(PersistentVolume).by(dataIndex, node),
       refusalOf: ({ metadata }) => this.#refusals.get(metadata.uid ?? ''),
       answerOf: (machine) => this.#calls.answerOf(pool, machine),
       isCalled: (machine) => this.#calls.isCalled(pool, machine),

@@ -1,5 +1,5 @@
 /** What decisions about a pool rest on, beside the pool itself. */
-import type { Machine, Node, Task } from '../../api/kinds/resources.ts';
+import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import type { Answer } from './machine-step.ts';
 
 export interface PoolView {
@@ -14,6 +14,8 @@ export interface PoolView {
   isLost: (node: Node) => boolean;
   /** Tasks that must have left a node before it goes. */
   tasksOn: (node: string) => readonly Task[];
+  /** Volumes whose only copy is on a node, also when that node was deleted. Its machine is not released. */
+  volumesOn: (node: string) => readonly PersistentVolume[];
   /** Why a task does not leave, if it was told so. */
   refusalOf: (task: Task) => string | undefined;
   answerOf: (machine: Machine) => Answer | undefined;

@@ -7,7 +7,8 @@
  *
  * Without pools there is no copy, and nothing to do.
  */
-import { Node, NodePool, Task } from '../../api/kinds/resources.ts';
+import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Logger } from '../../api/meta/logger.ts';
@@ -115,8 +116,13 @@ export class PoolKeeper {
     const nowMs = clock.now();
     const monotonicMs = clock.monotonicMs();
     const nodes = informers.find(({ resource }) => resource.kind === Node.kind)?.cache.list() as Node[];
+    const volumes =
+      informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
+    const withData = new Set(
+      (volumes as PersistentVolume[]).flatMap((volume) => nodeWithDataOf(volume) ?? []),
+    );
     const pools = objects.map((pool) =>
-      poolOf(pool, { nodes, told: this.#told.get(pool.metadata.name), nowMs, monotonicMs }),
+      poolOf(pool, { nodes, withData, told: this.#told.get(pool.metadata.name), nowMs, monotonicMs }),
     );
     const tasks = [...waiting()];
     const { decisions, served } = scaler.look({ pools, waiting: tasks, nowMs: monotonicMs });

@@ -38,6 +38,8 @@ export interface PoolNode {
   name: string;
   /** When it came, on the clock of the looks. */
   sinceMs: number;
+  /** It has the only copy of a volume, so it never leaves. */
+  holdsData?: boolean;
 }
 
 export interface PoolDecision {
@@ -54,6 +56,8 @@ const leastCost = 1e-6;
 
 export interface PoolSight {
   nodes: readonly Node[];
+  /** Names of the nodes that have the only copy of a volume. */
+  withData?: ReadonlySet<string>;
   /** What was decided last, which the API server may not know yet. */
   told: PoolDecision | undefined;
   /** By the clock on the wall, and by the one that never jumps. */
@@ -61,9 +65,10 @@ export interface PoolSight {
   monotonicMs: number;
 }
 
-export function poolOf(pool: NodePool, { nodes, told, nowMs, monotonicMs }: PoolSight): Pool {
+export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolSight): Pool {
   const { metadata, spec, status } = pool;
-  const leaving = told?.leaving ?? status.leaving ?? [];
+  // A volume may have been provisioned on a node after it was chosen.
+  const leaving = (told?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));
   const given = new Set(
     (status.machines ?? []).flatMap((one) => (one.phase === 'Returning' ? one.node : [])),
   );
@@ -87,6 +92,7 @@ export function poolOf(pool: NodePool, { nodes, told, nowMs, monotonicMs }: Pool
     nodes: own.map(({ metadata: { name, creationTimestamp } }) => ({
       name,
       sinceMs: monotonicMs - Math.max(0, nowMs - (Date.parse(creationTimestamp ?? '') || nowMs)),
+      ...(withData?.has(name) ? { holdsData: true } : {}),
     })),
     ...(outage === undefined ? {} : { outage }),
   };

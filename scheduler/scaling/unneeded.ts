@@ -45,15 +45,20 @@ export class Unneeded {
         .filter(({ name }) => !pool.leaving.includes(name) && fork.facts(name)?.ready)
         .map((node) => ({ ...node, pool, tasks: emptying.heldBy(node.name) }));
       const idle = there.filter(({ name, tasks }) => tasks.length === 0 && !trial.isUsed(name));
-      const spare = Math.min(idle.length - pool.warm, there.length - pool.min);
+      const releasable = idle.filter(({ holdsData }) => !holdsData);
+      const spare = Math.min(idle.length - pool.warm, there.length - pool.min, releasable.length);
       own.empty = idle.length;
-      for (const { name } of inOrder(idle, pool, fork).slice(0, Math.max(0, spare))) {
+      for (const { name } of inOrder(releasable, pool, fork).slice(0, Math.max(0, spare))) {
         emptying.close(name);
         unneeded.add(name);
       }
       const mayEmpty = Number.isFinite(pool.idleAfterMs) && idle.length >= pool.warm;
       if (mayEmpty && there.length - pool.min > Math.max(0, spare))
-        held.push(...there.filter(({ name, tasks }) => tasks.length > 0 && !trial.isUsed(name)));
+        held.push(
+          ...there.filter(
+            ({ name, tasks, holdsData }) => !holdsData && tasks.length > 0 && !trial.isUsed(name),
+          ),
+        );
     }
     for (const name of this.#emptied(held, { ...sight, pools, idle: unneeded })) unneeded.add(name);
     this.#remember(unneeded, nowMs);

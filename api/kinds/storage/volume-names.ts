@@ -25,6 +25,9 @@ interface VolumeAffinity {
 /** Annotation of a volume whose directory its node has made: "true". Without it, the next task may make it. */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
+/** Annotation of a volume whose directory its node has made and no longer finds: "true". Its claim is Lost. */
+export const dataMissingAnnotation = 'gantry.dev/data-missing';
+
 /** That a volume is on this node and no other. */
 export function affinityTo(node: string): VolumeAffinity {
   const requirement = { key: hostnameLabel, operator: 'In' as const, values: [node] };
@@ -48,6 +51,33 @@ export function isProvisioned({ metadata }: { metadata: ObjectMeta }): boolean {
 /** Whether its node has made its directory: one that is not there then is lost. */
 export function hasData({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[hasDataAnnotation] === 'true';
+}
+
+export function isDataMissing(volume: { metadata: ObjectMeta }): boolean {
+  return hasData(volume) && volume.metadata.annotations?.[dataMissingAnnotation] === 'true';
+}
+
+interface PlacedVolume {
+  metadata: ObjectMeta;
+  spec: { nodeAffinity?: VolumeAffinity; claimRef?: { namespace?: string; name?: string; uid?: string } };
+  status?: { phase?: string };
+}
+
+/**
+ * The node whose machine must be kept for this volume: the volume is bound, or was, and has not been deleted.
+ * Undefined for a volume that was never used.
+ */
+export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
+  const { metadata, spec, status } = volume;
+  if (metadata.deletionTimestamp !== undefined && status?.phase !== 'Bound') return undefined;
+  return spec.claimRef?.uid !== undefined || hasData(volume) ? nodeOfVolume(volume) : undefined;
+}
+
+/** `pvc-1 (claim default/data)`, for messages. */
+export function volumeWithClaim({ metadata, spec: { claimRef }, status }: PlacedVolume): string {
+  if (!claimRef) return metadata.name;
+  const claim = `claim ${claimRef.namespace}/${claimRef.name}`;
+  return `${metadata.name} (${status?.phase === 'Released' ? `retained from ${claim}` : claim})`;
 }
 
 /** What the spec of a claim asks for that a new directory of a node is not; undefined: nothing. */

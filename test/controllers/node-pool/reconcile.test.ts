@@ -5,7 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Job, Node, NodePool, Secret } from '../../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PersistentVolume, Secret } from '../../../api/kinds/resources.ts';
+import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -177,3 +178,29 @@ test('a webhook is asked on this machine, with the token of a secret that is for
     server.close();
   }
 }, 100_000);
+
+test('a deleted pool keeps a machine with a retained volume, across a restart, until that volume is deleted', async () => {
+  await program(`echo "$GANTRY_DO" >> ${directory}/log`);
+  plane.startControllers(undefined, { machineProviders: directory });
+  await createPool({ command: ['machines'] }, { min: 1 });
+  const id = await eventually('a machine', async () => (await pool()).status.machines?.[0]?.id);
+  await says('Provisioned', /^Arriving/);
+  await plane.addNode(id);
+  await says('Provisioned', /^AsWanted/);
+  await plane.client.create(PersistentVolume, {
+    metadata: { name: 'pvc-1' },
+    spec: {
+      ...{ accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, local: { path: '/data' } },
+      ...{ nodeAffinity: affinityTo(id), claimRef: { namespace: 'default', name: 'data', uid: 'deleted' } },
+    } as never,
+  });
+  await plane.stopControllers();
+  await plane.client.delete(NodePool, { name: 'big' });
+  plane.startControllers(undefined, { machineProviders: directory });
+  await says('Released', /^HoldsVolumes: .* volume pvc-1 \(retained from claim default\/data\)/);
+  expect((await plane.client.get(Node, { name: id })).spec.unschedulable).toBeUndefined();
+  expect(await log()).toEqual(['provision']);
+  await plane.client.delete(PersistentVolume, { name: 'pvc-1' });
+  await eventually('the pool is gone', async () => (await plane.client.list(NodePool)).items.length === 0);
+  expect(await log()).toContain('release');
+});

@@ -2,7 +2,7 @@
  * A pool, its provider and its nodes, without any process: what the pure decisions of the node pool controller are played
  * against. The controller may be killed after the status is written, or after any step.
  */
-import type { Machine, Node, NodePool, Task } from '../../../api/kinds/resources.ts';
+import type { Machine, Node, NodePool, PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { decidePool } from '../../../controllers/node-pool/decide.ts';
 import type { Answer } from '../../../controllers/node-pool/machine-step.ts';
@@ -31,6 +31,8 @@ export class PoolWorld {
   readonly nodes = new Map<string, Node>();
   /** Tasks by node. */
   readonly tasks = new Map<string, Task[]>();
+  /** Volumes with data, by node. */
+  readonly volumes = new Map<string, PersistentVolume[]>();
   /** Machines that the provider has handed out and not taken back: these cost. */
   readonly rented = new Set<string>();
   /** Calls in the order they were made: `provision big-…-1`. */
@@ -56,6 +58,7 @@ export class PoolWorld {
       isGone: (node) => !this.nodes.has(node),
       isLost: (node) => this.lost.has(node.metadata.name),
       tasksOn: (node) => this.tasks.get(node) ?? [],
+      volumesOn: (node) => this.volumes.get(node) ?? [],
       refusalOf: () => undefined,
       answerOf: (machine) => {
         const known = this.#answers.get(machine.id);

@@ -1,14 +1,14 @@
 /** What the scheduler decides on pools, carried out by the controller that fetches and returns machines. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { templateNode } from '../../../api/kinds/nodes/pool-template.ts';
-import type { Task } from '../../../api/kinds/resources.ts';
+import type { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
 import { CellFork } from '../../../scheduler/scaling/cell-fork.ts';
 import { type PoolDecision, poolOf } from '../../../scheduler/scaling/pool.ts';
 import { PoolScaler } from '../../../scheduler/scaling/pool-scaler.ts';
-import { newPool, PoolWorld } from '../../controllers/node-pool/world.ts';
-import { workOf } from './pools.ts';
+import { newPool, PoolWorld, taskOn } from '../../controllers/node-pool/world.ts';
+import { serviceOf, workOf } from './pools.ts';
 
 let world: PoolWorld;
 let fork: CellFork;
@@ -32,7 +32,8 @@ function turn(): void {
   if (machinesCome) for (const id of world.machines('Arriving')) join(id);
   const nodes = [...world.nodes.values()];
   for (const node of nodes) fork.set(node);
-  const pool = poolOf(world.pool, { nodes, told, nowMs: world.nowMs, monotonicMs: world.nowMs });
+  const withData = new Set(world.volumes.keys());
+  const pool = poolOf(world.pool, { nodes, withData, told, nowMs: world.nowMs, monotonicMs: world.nowMs });
   const look = { pools: [pool], waiting: waiting.map((task) => schedulingTask(task)), nowMs: world.nowMs };
   told = scaler.look(look).decisions.get('big')!;
   world.want(told.wanted, [...told.leaving]);
@@ -105,4 +106,103 @@ it('machines that never arrive are given back, and no more are asked for than ca
   machinesCome = true;
   turns(400);
   expect([...world.nodes]).toHaveLength(1);
+});
+
+describe('a machine that holds a volume', () => {
+  const volume = {
+    metadata: { name: 'pvc-1' },
+    spec: { claimRef: { namespace: 'shop', name: 'data' } },
+  } as PersistentVolume;
+  let name: string;
+  let other: string;
+  let tasks: Task[];
+
+  /** Two machines with a task each; the older one has the volume. */
+  beforeEach(() => {
+    tasks = ['a', 'b'].map((one) => workOf(one, { requests: { cpu: '4' } }));
+    waiting = tasks;
+    turns(3);
+    [name = '', other = ''] = world.nodes.keys();
+    run(tasks[0]!, name);
+    run(tasks[1]!, other);
+    world.volumes.set(name, [volume]);
+  });
+
+  function endTask(): void {
+    fork.remove(tasks[0]!);
+    world.tasks.delete(name);
+  }
+
+  const paths: Record<string, () => void> = {
+    'it is idle': endTask,
+    'it was chosen to leave before the volume was provisioned': () => {
+      endTask();
+      told = { wanted: 1, leaving: [name] };
+      world.volumes.clear();
+      world.want(1, [name]);
+      world.turn();
+      expect(world.machines('Leaving')).toEqual([name]);
+      world.volumes.set(name, [volume]);
+    },
+    'an earlier release was about to return it': () => {
+      endTask();
+      world.takeBack = () => ({ ok: false, message: 'the provider is down' });
+      world.volumes.clear();
+      turns(9);
+      expect(world.machines('Returning')).toEqual([name]);
+      world.calls.length = 0;
+      world.takeBack = () => ({ ok: true });
+      world.volumes.set(name, [volume]);
+    },
+    'it is unreachable for longer than lostAfter': () => {
+      const node = world.nodes.get(name)!;
+      const conditions = [{ type: 'Ready', status: 'Unknown' as const }];
+      world.nodes.set(name, { ...node, status: { ...node.status, conditions } });
+      world.lost.add(name);
+    },
+    'its node is deleted': () => {
+      endTask();
+      fork.remove(world.nodes.get(name)!);
+      world.nodes.delete(name);
+    },
+  };
+
+  it.each(Object.keys(paths))(
+    'is kept, with the reason, when %s; and released once the volume is gone',
+    (path) => {
+      paths[path]!();
+      turns(60);
+      expect(world.calls).not.toContain(`release ${name}`);
+      expect(world.rented.size).toBe(2);
+      expect(world.nodes.get(name)?.spec.unschedulable).toBeUndefined();
+      expect(world.pool.status.conditions).toContainEqual(
+        expect.objectContaining({
+          reason: 'HoldsVolumes',
+          message: expect.stringContaining(
+            `${name} is kept because it holds the data of volume pvc-1 (claim shop/data)`,
+          ),
+        }),
+      );
+      world.volumes.clear();
+      turns(30);
+      expect(world.rented).not.toContain(name);
+    },
+  );
+
+  it('is not emptied to consolidate tasks: the other machine is', () => {
+    for (const task of tasks) fork.remove(task);
+    const small = ['c', 'd'].map((one) => serviceOf(one));
+    const owned = small.map((task) => ({
+      ...task,
+      metadata: { ...task.metadata, ownerReferences: taskOn(name, 'a').metadata.ownerReferences! },
+    }));
+    run(owned[0]!, name);
+    run(owned[1]!, other);
+    const left = new Set<string>();
+    for (let one = 0; one < 200 && left.size === 0; one++) {
+      turn();
+      for (const node of told?.leaving ?? []) left.add(node);
+    }
+    expect([...left]).toEqual([other]);
+  });
 });
