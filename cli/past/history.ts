@@ -3,7 +3,7 @@
  *
  * This room: commands that look at the past, and how moments of it are named and found.
  */
-import { Job } from '../../api/kinds/resources.ts';
+import { Job, PersistentVolume } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
@@ -175,6 +175,7 @@ async function undoOne(client: Client, located: Located, toRevision: string | un
     throw new ApiError('Conflict', `its last change made ${nameOf(located)}: gantry delete takes that back`);
   const isJob = located.resource.kind === Job.kind && located.resource.group === Job.group;
   const wanted = isJob ? await asItRan(client, located, earlier.object) : earlier.object;
+  refuseReclaim(located, { now, wanted });
   const { status: _status, metadata, ...content } = wanted;
   const { name, namespace, labels, ownerReferences } = metadata;
   const back = isJob ? await settingsBack(client, wanted) : undefined;
@@ -191,6 +192,22 @@ async function undoOne(client: Client, located: Located, toRevision: string | un
   await write(client, { verb: 'update', resource, object: restored }, back);
   const change = changeText(now, wanted);
   return change === '' && together === '' ? 'is as it was then' : `changed back: ${change}${together}`;
+}
+
+/** An undo does not show what it will change, so it is no request to delete the data of a volume. */
+function refuseReclaim(
+  located: Located,
+  { now, wanted }: { now: AnyObject | undefined; wanted: AnyObject },
+): void {
+  const { kind, group } = located.resource;
+  const deletes = (volume?: AnyObject): boolean =>
+    volume?.spec?.['persistentVolumeReclaimPolicy'] === 'Delete';
+  if (kind !== PersistentVolume.kind || group !== PersistentVolume.group || !deletes(wanted) || deletes(now))
+    return;
+  throw new ApiError(
+    'Conflict',
+    `undo would set the reclaim policy of ${nameOf(located)} to Delete, which deletes its data once it has no claim; set spec.persistentVolumeReclaimPolicy yourself if you want that`,
+  );
 }
 
 /** Which settings a job has, the cluster writes into it after the person: then the next version is the one that ran. */

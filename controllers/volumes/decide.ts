@@ -6,7 +6,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import {
   claimProtection,
+  isDataMissing,
   localVolumeFinalizer,
+  nodeOfVolume,
   volumeProtection,
 } from '../../api/kinds/storage/volume-names.ts';
 
@@ -20,6 +22,8 @@ export type ClaimAction =
 export interface ClaimFacts {
   /** The volume it names. */
   volume: PersistentVolume | undefined;
+  /** That volume was provisioned on a node that no longer exists. */
+  isNodeGone: boolean;
   /** Those that are kept for it by name. */
   reserved: readonly PersistentVolume[];
   /** A task that holds something of a node mounts it. */
@@ -30,17 +34,20 @@ export interface ClaimFacts {
 
 export function decideClaim(
   claim: PersistentVolumeClaim,
-  { volume, reserved, isUsed, waitsForConsumer }: ClaimFacts,
+  { volume, isNodeGone, reserved, isUsed, waitsForConsumer }: ClaimFacts,
 ): ClaimAction[] {
   const { metadata, spec } = claim;
   if (metadata.deletionTimestamp !== undefined && metadata.finalizers?.includes(claimProtection))
     return isUsed ? [] : [{ do: 'release' }];
-  const wanted = claimStatus(claim, volume);
+  const own =
+    spec.volumeName !== undefined && volume?.spec.claimRef?.uid === metadata.uid ? volume : undefined;
+  const loss = own && lossOf(own, isNodeGone);
+  const wanted = claimStatus(claim, { volume: own, isLost: loss !== undefined });
   if (!isDeepStrictEqual(wanted, claim.status)) {
     const isNew = wanted.phase !== claim.status.phase;
-    return [{ do: 'setStatus', status: wanted }, ...(isNew ? tellPhase(claim, wanted.phase) : [])];
+    return [{ do: 'setStatus', status: wanted }, ...(isNew ? tellPhase(claim, wanted.phase, loss) : [])];
   }
-  if (wanted.phase === 'Bound') return [];
+  if (own) return [];
   const free = spec.volumeName === undefined ? reserved : volume ? [volume] : [];
   const [candidate] = free.filter((one) => isFreeFor(one, claim));
   if (candidate) return [{ do: 'bind', volume: candidate }];
@@ -61,23 +68,36 @@ function nobodyMakesIt({ spec }: PersistentVolumeClaim): ClaimAction {
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }
 
-function tellPhase({ spec }: PersistentVolumeClaim, phase: string): ClaimAction[] {
+/** Why the data of a volume that still exists cannot be reached; undefined when it can. */
+function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefined {
+  const { metadata, spec } = volume;
+  const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
+  if (isNodeGone) return `${place}, which no longer exists; join its machine again under that name`;
+  return isDataMissing(volume) ? `${place}, and that directory is missing; restore it` : undefined;
+}
+
+function tellPhase({ spec }: PersistentVolumeClaim, phase: string, loss: string | undefined): ClaimAction[] {
   if (phase === 'Lost')
     return [
-      { do: 'tell', type: 'Warning', reason: 'ClaimLost', message: `volume ${spec.volumeName} is gone` },
+      {
+        do: 'tell',
+        type: 'Warning',
+        reason: 'ClaimLost',
+        message: loss ?? `volume ${spec.volumeName} is gone`,
+      },
     ];
   if (phase !== 'Bound') return [];
   return [{ do: 'tell', type: 'Normal', reason: 'Bound', message: `bound to volume ${spec.volumeName}` }];
 }
 
 function claimStatus(
-  { metadata, spec, status }: PersistentVolumeClaim,
-  volume: PersistentVolume | undefined,
+  { status }: PersistentVolumeClaim,
+  { volume, isLost }: { volume: PersistentVolume | undefined; isLost: boolean },
 ): PersistentVolumeClaim['status'] {
   const { capacity: _capacity, accessModes: _modes, ...rest } = status;
-  if (spec.volumeName !== undefined && volume?.spec.claimRef?.uid === metadata.uid && volume) {
+  if (volume) {
     const { accessModes, capacity } = volume.spec;
-    return { ...rest, phase: 'Bound', accessModes, capacity };
+    return { ...rest, phase: isLost ? 'Lost' : 'Bound', accessModes, capacity };
   }
   const hadOne = status.phase === 'Bound' || status.phase === 'Lost';
   return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };

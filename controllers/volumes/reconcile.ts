@@ -9,12 +9,17 @@ import {
   StorageClass,
   Task,
 } from '../../api/kinds/resources.ts';
-import { claimProtection, localProvisioner, nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
+import {
+  claimProtection,
+  isProvisioned,
+  localProvisioner,
+  nodeOfVolume,
+} from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf, timestamp } from '../../api/meta/object-meta.ts';
-import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
+import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
@@ -24,10 +29,11 @@ const whenItStopsUsing: Predicate<Task> = (change) =>
   claimKeysOf(change.object).length > 0 &&
   (change.type !== 'updated' || isUsing(change.old) !== isUsing(change.object));
 
+const whenItComesOrGoes: Predicate<Node> = ({ type }) => type !== 'updated';
+
 export const claimController = controller(PersistentVolumeClaim)
-  .watches(PersistentVolume, ({ spec: { claimRef } }) =>
-    claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [],
-  )
+  .watches(PersistentVolume, claimKeyOf)
+  .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeyOf), whenItComesOrGoes)
   .watches(Task, claimKeysOf, whenItStopsUsing)
   .watches(StorageClass, (_class, caches) =>
     caches
@@ -41,18 +47,19 @@ export const claimController = controller(PersistentVolumeClaim)
 
 export const volumeController = controller(PersistentVolume)
   .watches(PersistentVolumeClaim, ({ spec }) => (spec.volumeName === undefined ? [] : [spec.volumeName]))
-  .watches(
-    Node,
-    ({ metadata }, caches) =>
-      caches
-        .cache(PersistentVolume)
-        .list()
-        .filter((volume) => nodeOfVolume(volume) === metadata.name)
-        .map(keyOf),
-    ({ type }) => type !== 'updated',
-  )
+  .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
+
+function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string[] {
+  return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
+}
+
+function volumesOn({ metadata }: Node, { cache }: Caches): PersistentVolume[] {
+  return cache(PersistentVolume)
+    .list()
+    .filter((volume) => nodeOfVolume(volume) === metadata.name);
+}
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events' | 'clock'>;
 
@@ -69,6 +76,7 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
     claimRef?.name === claim.metadata.name && claimRef.namespace === claim.metadata.namespace;
   const actions = decideClaim(claim, {
     volume,
+    isNodeGone: volume !== undefined && isProvisioned(volume) && !(await hasNode(volume, context)),
     reserved: volumeName === undefined ? volumes.list().filter(isKept) : [],
     isUsed: claim.metadata.deletionTimestamp !== undefined && (await isUsed(key, claim, context)),
     waitsForConsumer: cache(StorageClass).get(storageClassName)?.provisioner === localProvisioner,
@@ -128,17 +136,19 @@ async function actOnClaim(
 }
 
 async function reconcileVolume(volume: PersistentVolume, context: Context): Promise<undefined> {
-  const node = nodeOfVolume(volume);
   const actions = decideVolume(volume, {
     hasClaim: await hasClaim(volume, context),
-    hasNode:
-      node === undefined ||
-      context.cache(Node).get(node) !== undefined ||
-      (await found(() => context.client.get(Node, { name: node }))) !== undefined,
+    hasNode: await hasNode(volume, context),
   });
   await ignoringChanges(async () => {
     for (const action of actions) await actOnVolume(action, volume, context);
   });
+}
+
+async function hasNode(volume: PersistentVolume, { cache, client }: Context): Promise<boolean> {
+  const name = nodeOfVolume(volume);
+  if (name === undefined || cache(Node).get(name) !== undefined) return true;
+  return (await found(() => client.get(Node, { name }))) !== undefined;
 }
 
 /** A claim the cache does not know yet must not cost it its volume. */

@@ -7,10 +7,12 @@
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
-import { hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
+import { dataMissingAnnotation, hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { answerInTime } from './answer-in-time.ts';
+import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';
+import { removeFiles } from './task-directory.ts';
 
 export interface ClaimDirectoriesOptions {
   rootDirectory: string;
@@ -25,7 +27,7 @@ export class ClaimDirectories {
   readonly #options: ClaimDirectoriesOptions;
 
   constructor(options: ClaimDirectoriesOptions) {
-    this.directory = join(options.rootDirectory, 'persistent');
+    this.directory = persistentDirectoryIn(options.rootDirectory);
     this.#options = options;
   }
 
@@ -49,13 +51,31 @@ export class ClaimDirectories {
     return path;
   }
 
-  /** Writes on a volume whose directory is there that it is. */
+  /** Annotates a volume when its directory has been made, when it goes missing, and when it is back. */
   async note(volume: PersistentVolume): Promise<void> {
     const { metadata, spec } = volume;
     const { path = '' } = spec.local ?? {};
-    if (hasData(volume) || !this.#isOwn(path) || !(await isThere(path))) return;
-    const body = { metadata: { annotations: { [hasDataAnnotation]: 'true' } } };
-    await this.#options.client.patch(PersistentVolume, { name: metadata.name }, { type: 'merge', body });
+    if (!this.#isOwn(path)) return;
+    const { rootDirectory, client } = this.#options;
+    const exists = await isThere(path);
+    const isMissing = hasData(volume) && !exists;
+    const annotations = {
+      ...(exists && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
+      ...(isMissing === (metadata.annotations?.[dataMissingAnnotation] !== undefined)
+        ? {}
+        : { [dataMissingAnnotation]: isMissing ? 'true' : null }),
+    };
+    const change = { type: 'merge', body: { metadata: { annotations } } } as const;
+    // On a full disk the annotations matter more than the record, which a later call writes.
+    if (exists) await recordVolume(rootDirectory, volume).catch(() => {});
+    if (Object.keys(annotations).length > 0)
+      await client.patch(PersistentVolume, { name: metadata.name }, change);
+  }
+
+  /** Deletes the data of a volume for good. */
+  async remove(name: string): Promise<void> {
+    await removeFiles(join(this.directory, name));
+    await forgetVolume(this.#options.rootDirectory, name);
   }
 
   #isOwn(path: string): boolean {

@@ -16,7 +16,6 @@ import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { allDone } from '../task/all-done.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
-import { removeFiles } from './task-directory.ts';
 import { enforceCapacity, type MountedVolumes } from './volume-capacity.ts';
 
 export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'evict'> {
@@ -27,7 +26,8 @@ export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'e
   logger: Logger;
 }
 
-const lookAgainMs = 60_000;
+/** A directory that goes missing, or comes back, is reported within this time. */
+const lookAgainMs = 10_000;
 const measureMs = 60_000;
 
 export class LocalVolumes {
@@ -76,7 +76,9 @@ export class LocalVolumes {
     });
     await allDone([
       ...deleted.map((volume) => this.#remove(volume)),
-      ...volumes.map((volume) => this.#options.claims.note(volume)),
+      ...volumes
+        .filter((volume) => !deleted.includes(volume))
+        .map((volume) => this.#options.claims.note(volume)),
     ]);
   }
 
@@ -85,7 +87,7 @@ export class LocalVolumes {
     const { name, resourceVersion } = volume.metadata;
     try {
       if (isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
-        await removeFiles(join(claims.directory, name));
+        await claims.remove(name);
     } catch (error) {
       const message = `what is in it cannot be removed: ${error instanceof Error ? error.message : error}`;
       events.record(volume, { type: 'Warning', reason: 'VolumeFailedDelete', message });

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { ConfigMap, Job, Lease, Secret } from '../../api/kinds/resources.ts';
+import { ConfigMap, Job, Lease, PersistentVolume, Secret } from '../../api/kinds/resources.ts';
+import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -282,4 +283,23 @@ test('a version that was replaced before it was judged is not said to have got s
     'spec.replicas: 1 → 2',
     'created, which got stuck',
   ]);
+});
+
+test('undo does not change a reclaim policy back to Delete', async () => {
+  const { client } = line.cluster;
+  const spec = {
+    accessModes: ['ReadWriteOnce'],
+    capacity: { storage: '1Gi' },
+    local: { path: '/data' },
+    nodeAffinity: affinityTo('n9'),
+    persistentVolumeReclaimPolicy: 'Delete',
+  };
+  await client.create(PersistentVolume, { metadata: { name: 'rows' }, spec } as never);
+  const body = { spec: { persistentVolumeReclaimPolicy: 'Retain' } };
+  await client.patch(PersistentVolume, { name: 'rows' }, { type: 'merge', body });
+  expect(await line.gantry('undo pv/rows')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('reclaim policy'),
+  });
+  expect((await client.get(PersistentVolume, { name: 'rows' })).spec).toMatchObject(body.spec);
 });

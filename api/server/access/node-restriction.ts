@@ -11,7 +11,7 @@ import { kubernetesSigners, nodeUserPrefix } from '../../kinds/foreign/signers.t
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
-import { hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
+import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
 import { serviceSigner } from '../../kinds/task-identity.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isAdmin, nodeNameOf, type User } from '../user.ts';
@@ -123,11 +123,15 @@ function volumeRefusal(node: string, { verb, object, old, subresource }: Change)
   const [next, previous] = [object, old].map(withoutDataNote);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))
     return undefined;
-  return `a node may only change the finalizers of its volumes, and the annotation ${hasDataAnnotation}`;
+  return `a node may only change the finalizers of its volumes, and the annotations ${hasDataAnnotation} and ${dataMissingAnnotation}`;
 }
 
 function withoutDataNote(volume?: AnyObject): AnyObject | undefined {
-  const { [hasDataAnnotation]: _note, ...annotations } = volume?.metadata.annotations ?? {};
+  const {
+    [hasDataAnnotation]: _note,
+    [dataMissingAnnotation]: _missing,
+    ...annotations
+  } = volume?.metadata.annotations ?? {};
   return volume && { ...volume, metadata: { ...volume.metadata, annotations } };
 }
 

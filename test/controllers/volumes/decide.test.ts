@@ -47,7 +47,13 @@ function volumeOf(
   };
 }
 
-const nothing: ClaimFacts = { volume: undefined, reserved: [], isUsed: false, waitsForConsumer: true };
+const nothing: ClaimFacts = {
+  volume: undefined,
+  isNodeGone: false,
+  reserved: [],
+  isUsed: false,
+  waitsForConsumer: true,
+};
 const claimRef = { namespace: 'default', name: 'data', uid: 'u1' };
 const doings = (actions: readonly { do: string }[]): string[] => actions.map((action) => action.do);
 

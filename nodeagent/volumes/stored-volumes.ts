@@ -1,0 +1,76 @@
+/**
+ * The persistent volumes whose data is on this node's disk. The agent writes a record for each of them, so that
+ * `gantry down` and `gantry leave` can name their claims when the API server cannot be reached.
+ *
+ *   <root>/persistent/<volume>/          the data
+ *   <root>/volume-records/<volume>.json  the spec of its PersistentVolume
+ */
+import { mkdir, opendir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { PersistentVolume } from '../../api/kinds/resources.ts';
+
+export interface StoredVolume {
+  name: string;
+  path: string;
+  /** Undefined when the agent has written no record, as earlier releases did not. */
+  spec: PersistentVolume['spec'] | undefined;
+}
+
+export const persistentDirectoryIn = (rootDirectory: string): string => join(rootDirectory, 'persistent');
+export const recordDirectoryIn = (rootDirectory: string): string => join(rootDirectory, 'volume-records');
+
+const recordFile = (rootDirectory: string, name: string): string =>
+  join(recordDirectoryIn(rootDirectory), `${name}.json`);
+
+/** Writes only when the record has changed. A volume whose claim was deleted is recorded without it. */
+export async function recordVolume(
+  rootDirectory: string,
+  { metadata, spec, status }: PersistentVolume,
+): Promise<void> {
+  const file = recordFile(rootDirectory, metadata.name);
+  const text = JSON.stringify(status?.phase === 'Released' ? { ...spec, claimRef: undefined } : spec);
+  if ((await readFile(file, 'utf8').catch(() => undefined)) === text) return;
+  await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+  await writeFile(`${file}.tmp`, text);
+  await rename(`${file}.tmp`, file);
+}
+
+export function forgetVolume(rootDirectory: string, name: string): Promise<void> {
+  return rm(recordFile(rootDirectory, name), { force: true });
+}
+
+/** The volumes that are not empty, by name. Throws when they cannot be listed: nothing may be deleted then. */
+export async function storedVolumes(rootDirectory: string): Promise<StoredVolume[]> {
+  const directory = persistentDirectoryIn(rootDirectory);
+  const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+  const volumes: StoredVolume[] = [];
+  for (const name of names.sort()) {
+    const path = join(directory, name);
+    if (name === 'lost+found' || (await isEmpty(path))) continue;
+    const spec = await readFile(recordFile(rootDirectory, name), 'utf8')
+      .then((text) => JSON.parse(text) as PersistentVolume['spec'])
+      .catch(() => undefined);
+    volumes.push({ name, path, spec });
+  }
+  return volumes;
+}
+
+/** A directory that cannot be read may hold data. */
+async function isEmpty(path: string): Promise<boolean> {
+  try {
+    for await (const _entry of await opendir(path)) return false;
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** One indented line for each volume: its claim, and where its data is. */
+export function volumeLines(volumes: readonly StoredVolume[]): string {
+  const line = ({ name, path, spec }: StoredVolume): string =>
+    `  ${spec?.claimRef ? `claim ${spec.claimRef.namespace}/${spec.claimRef.name}` : `volume ${name}`}: ${path}\n`;
+  return volumes.map(line).join('');
+}
