@@ -48,11 +48,12 @@ const apiServerPaths = /^\/(healthz|metrics|stats|logs|messages)([/?]|$)/;
 export class AgentServer {
   readonly #options: AgentServerOptions;
   readonly #server: HttpServer;
-  readonly #connections = new ClientConnections();
+  readonly #connections: ClientConnections;
   #revocations = new Revocations();
 
   constructor(options: AgentServerOptions) {
     this.#options = options;
+    this.#connections = new ClientConnections(options.tls.ca);
     const { parts, streams, logger } = options;
     const tls = { ...options.tls, requestCert: true, rejectUnauthorized: true, minVersion };
     // Archives of images come as slowly as they come.
@@ -83,6 +84,7 @@ export class AgentServer {
   /** For new connections. Throws when certificate and key do not belong together; then nothing has changed. */
   renew(tls: AgentServerOptions['tls']): void {
     (this.#server.server as unknown as Server).setSecureContext({ ...tls, minVersion });
+    this.#connections.trust(tls.ca);
   }
 
   /** Gives the port it listens on; 0 asks for a free one. */

@@ -2,7 +2,10 @@
  * The open connections of a TLS server whose clients showed a valid certificate. TLS checks a certificate once, at the
  * handshake, so a server closes the connections of certificates that it stops accepting later.
  */
-import type { Server, TLSSocket } from 'node:tls';
+import type { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate, Server, TLSSocket } from 'node:tls';
+import { readCertificate } from './certificate.ts';
+import { hasAllRootsOf, isSignedBy, trustedIssuers } from './trust.ts';
 
 /** The subject and identity of a verified client certificate. */
 export interface ClientCertificate {
@@ -32,6 +35,13 @@ function readPeer(socket: TLSSocket): ClientCertificate | null {
 export class ClientConnections {
   readonly #open = new Map<TLSSocket, ClientCertificate>();
 
+  #bundle: string;
+
+  /** `bundle`: PEM of the root CAs that the server trusts. */
+  constructor(bundle: string) {
+    this.#bundle = bundle;
+  }
+
   /** Tracks the connections that the server accepts from now on. */
   track(server: Server): void {
     server.on('secureConnection', (socket) => {
@@ -45,4 +55,37 @@ export class ClientConnections {
   closeWhere(isRefused: (certificate: ClientCertificate) => boolean): void {
     for (const [socket, certificate] of this.#open) if (isRefused(certificate)) socket.destroy();
   }
+
+  /** The server trusts these root CAs from now on: closes the connections that only a removed one vouched for. */
+  trust(bundle: string): void {
+    const previous = this.#bundle;
+    this.#bundle = bundle;
+    if (hasAllRootsOf(bundle, previous)) return;
+    // A resumed TLS session has no chain, but the intermediate CAs of other connections apply to it too.
+    const intermediates = new Map<string, X509Certificate>();
+    const leaves = new Map<TLSSocket, Buffer | undefined>();
+    for (const socket of this.#open.keys()) {
+      const [leaf, ...chain] = peerChain(socket);
+      leaves.set(socket, leaf?.raw);
+      for (const { fingerprint256, raw } of chain)
+        if (!intermediates.has(fingerprint256)) intermediates.set(fingerprint256, readCertificate(raw));
+    }
+    const issuers = trustedIssuers(bundle, intermediates.values());
+    for (const [socket, raw] of leaves) {
+      const leaf = raw && readCertificate(raw);
+      if (!leaf || !issuers.some((issuer) => isSignedBy(leaf, issuer))) socket.destroy();
+    }
+  }
+}
+
+function peerChain(socket: TLSSocket): Set<DetailedPeerCertificate> {
+  const chain = new Set<DetailedPeerCertificate>();
+  // A root is its own issuer.
+  for (
+    let next = socket.getPeerCertificate(true);
+    next?.raw && !chain.has(next);
+    next = next.issuerCertificate
+  )
+    chain.add(next);
+  return chain;
 }

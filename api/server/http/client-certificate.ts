@@ -1,25 +1,7 @@
-/** What the TLS layer knows of a client: who it is, by a certificate that this cluster's authority signed. */
+/** What the TLS layer knows of a client's certificate: when it is valid, and why it was not accepted. */
 import type { TLSSocket } from 'node:tls';
 import { type Validity, validityOf } from '../../meta/certificates/certificate.ts';
 import { timestamp } from '../../meta/object-meta.ts';
-import type { ApiRequest } from './request.ts';
-
-const subject = Symbol('subject of the client certificate');
-
-type SocketWithSubject = TLSSocket & { [subject]?: ApiRequest['certificate'] | null };
-
-/** Read once per connection. Only a certificate that our CA signed says anything. */
-export function certificateOf(socket: SocketWithSubject): ApiRequest['certificate'] {
-  if (socket[subject] === undefined) socket[subject] = socket.authorized ? readSubject(socket) : null;
-  return socket[subject] ?? undefined;
-}
-
-function readSubject(socket: TLSSocket): ApiRequest['certificate'] | null {
-  const { subject: { CN, O } = {}, valid_from: validFrom } = socket.getPeerCertificate();
-  if (typeof CN !== 'string') return null;
-  const organizations = O === undefined ? [] : [O].flat();
-  return { commonName: CN, organizations, validFromMs: Date.parse(validFrom) };
-}
 
 /** Of the certificate that the client has shown. */
 export function peerValidity(socket: TLSSocket): Validity {

@@ -10,10 +10,11 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
+import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
 import type { Clock } from '../../meta/clock.ts';
 import { groupNames } from '../user.ts';
 import { SharedChunks } from './chunked-coding.ts';
-import { certificateOf, peerValidity, problemOf } from './client-certificate.ts';
+import { peerValidity, problemOf } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
 import { PatientWriter } from './patient-writer.ts';
@@ -54,6 +55,7 @@ const usualPatience: Patience = { headersMs: 10_000, requestMs: 30_000, readMs: 
 
 export interface Listener {
   port: number;
+  connections: ClientConnections;
   /** For new connections. Throws when certificate and key do not belong together; then nothing has changed. */
   renew(identity: ServerIdentity): void;
   close(): Promise<void>;
@@ -72,11 +74,13 @@ const drainMs = 3000;
 export async function listen(handle: Handle, clock: Clock, options: ListenOptions): Promise<Listener> {
   const servers: Server[] = [];
   const streams = new StreamGate(handle, clock, options.streams);
+  const connections = new ClientConnections(options.tls.clientCa);
   let { port } = options;
   try {
     for (const host of options.addresses) {
       const server = createServer(handle, clock, options);
       acceptStreams(server, streams);
+      connections.track(server);
       servers.push(server);
       await listening(server, host, port);
       port = (server.address() as AddressInfo).port;
@@ -87,8 +91,10 @@ export async function listen(handle: Handle, clock: Clock, options: ListenOption
   }
   return {
     port,
+    connections,
     renew(identity) {
       for (const server of servers) server.setSecureContext(contextOf(identity));
+      connections.trust(identity.clientCa);
     },
     async close() {
       streams.close();
@@ -265,6 +271,10 @@ class SocketRequest implements ApiRequest {
   /** IPv4 as such, also where the socket listens for both. */
   get remoteAddress(): string | undefined {
     return this.#raw.socket.remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
+  }
+
+  disconnect(): void {
+    this.#raw.socket.destroy();
   }
 
   certificateProblem(): string | undefined {
