@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
+import { endText, isHeldBy } from '../../../client/transport/socket-owner.ts';
 import { callProblem } from '../../../nodeagent/executors/call-checks.ts';
 import { endpointFor } from '../../../nodeagent/executors/endpoint.ts';
 import { executorVariables } from '../../../nodeagent/executors/executor-environment.ts';
@@ -8,7 +9,6 @@ import { withRoomFor } from '../../../nodeagent/executors/executor-room.ts';
 import { handedStatus } from '../../../nodeagent/executors/handed-status.ts';
 import { newHandedTask } from '../../../nodeagent/executors/handed-task.ts';
 import { MessageBox } from '../../../nodeagent/executors/message-box.ts';
-import { endText, isHeldBy } from '../../../nodeagent/executors/socket-owner.ts';
 import { container, record, task } from '../../kit/nodeagent-objects.ts';
 import { linux, needs } from '../../kit/prerequisites.ts';
 
