@@ -145,6 +145,19 @@ describe.each([userNamed('nobody'), viewer, editor])('the user $name', (user) =>
     expect(await failuresOf(user, requests, isNoCrash)).toEqual([]);
   });
 
+  // Not every secret is visible as a marker: a backup is compressed, and keys are random.
+  it('is served only the public non-resource routes, and the history of its own namespace', async () => {
+    const isPublic = /^\/(apis?|openapi|healthz|livez|readyz|version|login-providers)($|\/)/;
+    const isOwn = new RegExp(`^/(journal|measurements)\\?.*name(space)?=${ownNamespace}`);
+    const requests = (await nonResourceRequests(cluster.server, cluster.guesses)).filter(
+      ({ url }) => !isPublic.test(url) && !isOwn.test(url) && !url.startsWith('/ui'),
+    );
+    expect(requests.map(({ url }) => url)).toEqual(
+      expect.arrayContaining(['/backup', '/secret-keys/content']),
+    );
+    expect(await failuresOf(user, requests, (status) => status >= 400 && status < 500)).toEqual([]);
+  });
+
   it('learns nothing through the routes of its own namespace', async () => {
     const log = await cluster.send(
       { method: 'GET', url: `/api/v1/namespaces/${ownNamespace}/pods/${objectName}/log` },

@@ -1,6 +1,7 @@
 /** A namespace that is deleted and created again shows its new users nothing of the old one, and the old users nothing of the new. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { take } from '../test-server.ts';
+import type { User } from '../../../../api/server/user.ts';
+import { admin, take } from '../test-server.ts';
 import { MarkedCluster, markedNamespace, marker, userNamed } from './marked-cluster.ts';
 import { nonResourceRequests, objectName, type Request, reads } from './routes.ts';
 
@@ -36,15 +37,15 @@ describe.each([
       ...routes
         .filter(({ namespaced }) => namespaced)
         .flatMap((route) => reads(route, markedNamespace, guesses)),
-      ...(await nonResourceRequests(server, guesses)).filter(({ method }) => method === 'GET'),
+      ...(await nonResourceRequests(server, guesses)).filter(({ url }) => url.includes('?')),
     ];
-    const seenByAdmin: string[] = [];
-    const leaks: string[] = [];
-    for (const request of requests) {
-      if ((await cluster.send(request)).text.includes(marker)) seenByAdmin.push(request.url);
-      if ((await cluster.send(request, successor)).text.includes(marker)) leaks.push(request.url);
-    }
-    expect(leaks).toEqual([]);
+    const showingMarker = async (asked: readonly Request[], user: User): Promise<string[]> => {
+      const urls: string[] = [];
+      for (const request of asked)
+        if ((await cluster.send(request, user)).text.includes(marker)) urls.push(request.url);
+      return urls;
+    };
+    expect(await showingMarker(requests, successor)).toEqual([]);
     const ways = [
       `/secrets/${objectName}?resourceVersion=`,
       '/secrets?resourceVersion=',
@@ -58,6 +59,10 @@ describe.each([
       'of=job',
       'of=task',
     ];
+    const seenByAdmin = await showingMarker(
+      requests.filter(({ url }) => ways.some((way) => url.includes(way))),
+      admin,
+    );
     expect(ways.filter((way) => !seenByAdmin.some((url) => url.includes(way)))).toEqual([]);
   });
 

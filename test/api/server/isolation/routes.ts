@@ -1,6 +1,7 @@
 /** The requests of the isolation tests, generated from the server's own discovery documents. */
 import { measuredThings } from '../../../../api/kinds/measurements.ts';
 import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
+import { sourceFiles, textOf } from '../../../structure/source-tree.ts';
 import type { TestServer } from '../test-server.ts';
 
 /** A resource or subresource, as discovery lists it. */
@@ -103,15 +104,11 @@ export async function nonResourceRequests(server: TestServer, { namespace }: Gue
   return [...plain, ...urls.map((url) => ({ method: 'GET', url }))];
 }
 
-const unlistedPaths = [
-  '/backup',
-  '/restore',
-  '/secret-keys',
-  '/secret-keys/content',
-  '/journal',
-  '/measurements',
-  '/login-providers',
-];
+/** No document lists these, so every text in the server's source that looks like a path is tried. */
+const unlistedPaths = sourceFiles
+  .filter((file) => file.startsWith('api/server/'))
+  .flatMap((file) => textOf(file).match(/(?<=')\/[a-z][\w./-]*(?=')/g) ?? [])
+  .flatMap((path) => [path, `${path}/content`]);
 
 /** Every way to read the route in `namespace`. */
 export function reads(route: Route, namespace: string | undefined, guesses: Guesses): Request[] {
