@@ -155,6 +155,11 @@ export const machineRows: readonly CommandRow[] = [
         flags: '--acme-ca-file <file>',
         description: 'who signed its own certificate, if it is a private one',
       },
+      {
+        flags: '--recover-quorum',
+        description:
+          'after a majority of the servers is lost for good: continue with this one as the only etcd member',
+      },
       store,
       ...machineFlags,
       ...directoryFlags,

@@ -1,10 +1,16 @@
 /**
- * How the control plane of any cluster is doing, as the API tells it: who leads, whose leases have run out, which builds
+ * How the control plane of any cluster is doing, as the API tells it: each API server and etcd member, who leads, whose leases have run out, which builds
  * run, and what the API server warns of.
  */
 import { systemNamespace } from '../api/kinds/names.ts';
+import {
+  type ControlPlaneReport,
+  controlPlanePath,
+  type MemberReport,
+  recoveryAdvice,
+} from '../api/kinds/nodes/control-plane.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
-import { messageOf } from '../api/meta/api-error.ts';
+import { hasReason, messageOf } from '../api/meta/api-error.ts';
 import type { Clock } from '../api/meta/clock.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
@@ -17,24 +23,83 @@ const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 interface Row {
   part: string;
   isWell: boolean;
+  /** Shown as a warning; the exit code stays 0. */
+  isAtRisk?: boolean;
   words: string;
 }
 
 /** Prints a row for each part and each warning; gives whether all is well. */
 export async function showControlPlane(client: Client, clock: Clock, output: Output): Promise<boolean> {
-  let rows: Row[];
-  try {
-    rows = [await apiServer(client), ...(await leaders(client, clock.now())), await nodes(client)];
-  } catch (error) {
-    rows = [{ part: 'API server', isWell: false, words: messageOf(error) }];
-  }
-  const warnings = await warningsOf(client).catch(() => []);
-  const marked = rows.map(({ part, isWell, words }) => [part, isWell ? 'ok' : 'NOT WORKING', words]);
+  // Without a quorum each of these takes seconds to fail.
+  const [general, servers, warnings] = await Promise.all([
+    generalRows(client, clock),
+    serverRows(client),
+    warningsOf(client).catch(() => []),
+  ]);
+  const rows = [...general.slice(0, 1), ...servers, ...general.slice(1)];
+  const marked = rows.map((row) => [row.part, stateOf(row), row.words]);
   printColumns(
     [['CONTROL PLANE', 'STATE', ''], ...marked, ...warnings.map((text) => ['', 'warning', text])],
     output,
   );
   return rows.every(({ isWell }) => isWell);
+}
+
+function stateOf({ isWell, isAtRisk }: Row): string {
+  if (!isWell) return 'NOT WORKING';
+  return isAtRisk ? 'warning' : 'ok';
+}
+
+async function generalRows(client: Client, clock: Clock): Promise<Row[]> {
+  try {
+    return [await apiServer(client), ...(await leaders(client, clock.now())), await nodes(client)];
+  } catch (error) {
+    return [{ part: 'API server', isWell: false, words: messageOf(error) }];
+  }
+}
+
+async function serverRows(client: Client): Promise<Row[]> {
+  try {
+    return reportRows((await client.raw(controlPlanePath)) as ControlPlaneReport);
+  } catch (error) {
+    // Only administrators get the report, and API servers of earlier versions have none.
+    if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
+    const words = `cannot be examined: run 'gantry server' on each server; ${recoveryAdvice}`;
+    return [{ part: 'etcd', isWell: false, words }];
+  }
+}
+
+export function reportRows({ apiServers, members }: ControlPlaneReport): Row[] {
+  if (members.length === 0) return [];
+  const byPart = (left: Row, right: Row): number => left.part.localeCompare(right.part);
+  const servers = apiServers.map(({ name, address, problem }) => ({
+    part: `API server ${name ?? address}`,
+    isWell: problem === undefined,
+    words: [address, problem].filter(Boolean).join(': '),
+  }));
+  return [...servers.sort(byPart), ...members.map(memberRow).sort(byPart), quorumRow(members)];
+}
+
+function memberRow({ name, peerUrl, isLeader, isLearner, sizeBytes, problem }: MemberReport): Row {
+  const role = (isLeader && 'leader') || (isLearner ? 'learner (no vote)' : 'follower');
+  const state = problem ?? `${role}, ${Math.ceil((sizeBytes ?? 0) / 2 ** 20)} MiB`;
+  return {
+    part: `etcd ${name || '(joining)'}`,
+    isWell: problem === undefined,
+    words: `${peerUrl}: ${state}`,
+  };
+}
+
+function quorumRow(members: readonly MemberReport[]): Row {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const healthy = voters.filter(({ problem }) => problem === undefined).length;
+  const spare = healthy - (Math.floor(voters.length / 2) + 1);
+  const [part, count] = ['etcd quorum', `${healthy} of ${voters.length} voting members healthy`];
+  if (spare < 0) return { part, isWell: false, words: `lost, ${count}: start the others; ${recoveryAdvice}` };
+  const tolerance =
+    spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
+  // Whoever runs a single server knows this.
+  return { part, isWell: true, isAtRisk: spare === 0 && members.length > 1, words: `${count}; ${tolerance}` };
 }
 
 async function apiServer(client: Client): Promise<Row> {

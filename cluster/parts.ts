@@ -145,6 +145,7 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
   const serviceRanges = serviceRangesOf(record);
   return [
     ...['--store', record.store],
+    ...record.etcd.slice(0, 1).flatMap((member) => ['--etcd-data-dir', etcdDirectory(home, member)]),
     ...record.apiAddresses.flatMap((address) => ['--bind', address]),
     ...['--port', String(record.apiPort)],
     // The nodes' way in, as in their kubeconfigs.

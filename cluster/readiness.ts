@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { type Job, Job as JobResource, type Node, Node as NodeResource } from '../api/kinds/resources.ts';
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { type Clock, sleep } from '../api/meta/clock.ts';
-import { isConditionTrue } from '../api/meta/conditions.ts';
+import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import type { ClusterRecord, SupervisedHome } from './cluster-home.ts';
 import { listensOn } from './machine/ports.ts';
 import { isAlive } from './machine/process-identity.ts';
-import { type PartsRecord, readParts } from './supervisor.ts';
+import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
 
 /** Of the log of a part that failed. */
 const shownLines = 12;
@@ -54,10 +54,33 @@ export async function waitForApiServer(
   }
 }
 
+/** What is known of the one agent that `gantry server` or `gantry join` waits for. */
+export interface ExpectedAgent {
+  address: string;
+  /** The process that the supervisor is about to replace. */
+  replaces: RunningPart | undefined;
+}
+
+/** A Node stays Ready for a while after its agent has ended, so only a status from the running agent counts. */
+export function isReadyNow(
+  { status }: Pick<Node, 'status'>,
+  agent: RunningPart | undefined,
+  expected?: ExpectedAgent,
+): boolean {
+  const ready = conditionOf(status.conditions, 'Ready');
+  if (ready?.status !== 'True') return false;
+  // Simulated nodes have no process of their own.
+  if (!agent) return expected === undefined;
+  if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
+  if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
+  // Timestamps have whole seconds.
+  return Date.parse(ready.lastHeartbeatTime ?? '') + 1000 > (agent.startedAtMs ?? 0);
+}
+
 export async function waitForNodes(
   client: Client,
   nodes: readonly string[],
-  waiting: Waiting,
+  waiting: Waiting & { agent?: ExpectedAgent },
 ): Promise<void> {
   const wanted = new Set(nodes);
   if (wanted.size === 0) return;
@@ -65,9 +88,10 @@ export async function waitForNodes(
     // A node may only ask for itself.
     const own = wanted.size === 1 ? { fieldSelector: `metadata.name=${nodes[0]}` } : {};
     const { items } = await client.list<Node>(NodeResource, own);
+    const { parts } = await readParts(waiting.home);
     const ready = new Set(
       items
-        .filter(({ status }) => isConditionTrue(status.conditions, 'Ready'))
+        .filter((node) => isReadyNow(node, parts[`node-${node.metadata.name}`], waiting.agent))
         .map(({ metadata }) => metadata.name),
     );
     const late = [...wanted].find((name) => !ready.has(name));

@@ -1,9 +1,11 @@
 /** One request for objects on its way through the pipeline, and what the verbs need of the server. */
+
 import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../meta/clock.ts';
 import type { AddressRange } from '../meta/ip-address.ts';
 import type { Logger } from '../meta/logger.ts';
 import type { Random } from '../meta/random.ts';
+import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditNotes } from './access/audit.ts';
 import { forbidden, type Verb } from './access/authorize.ts';
@@ -35,6 +37,8 @@ export interface Backend {
   stored: Store;
   /** Absent: Secrets are stored in plain. */
   secretKeys: SecretKeys | undefined;
+  /** For calls about etcd itself; absent if the store is not etcd. */
+  etcd: EtcdEndpoints | undefined;
   writes: WriteStore;
   cache: WatchCache;
   allocations: AllocationRecords;

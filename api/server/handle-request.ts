@@ -5,6 +5,7 @@
  *
  * An error thrown by any step is turned into a v1.Status here and nowhere else.
  */
+
 import type { APIService } from '../kinds/custom/api-service.ts';
 import { ApiError, hasReason } from '../meta/api-error.ts';
 import { durationMsOf, flagOf } from '../meta/query-values.ts';
@@ -23,6 +24,7 @@ import { asksForText, inTextForm } from './answers/text-form.ts';
 import { answerBackup, isBackupPath } from './backup/answer-backup.ts';
 import { answerSecretKeys, isSecretKeysPath } from './backup/answer-secret-keys.ts';
 import type { Backend } from './call.ts';
+import { answerControlPlane, isControlPlanePath } from './control-plane/answer-control-plane.ts';
 import type { ApiDocuments } from './documents/api-documents.ts';
 import { type HealthCheck, healthAnswer, isHealthPath } from './health.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
@@ -155,6 +157,7 @@ async function answerPath(
   const { request, path } = asked;
   if (isBackupPath(path)) return answerBackup(backend, asked);
   if (isSecretKeysPath(path)) return answerSecretKeys(backend, asked);
+  if (isControlPlanePath(path)) return answerControlPlane(backend, asked);
   if (path === journalPath) return answerJournal(backend, asked);
   if (path === measurementsPath) return answerMeasurements(backend, asked);
   return answerDocument(pipeline, request, asked);

@@ -1,15 +1,17 @@
 /** The API server as a process: flags, files, signals. Everything else is server.ts. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
+import { recoveryAdvice } from '../kinds/nodes/control-plane.ts';
 import { builtinKinds } from '../kinds/registry.ts';
 import { followFiles } from '../meta/certificates/certificate.ts';
 import { systemClock } from '../meta/clock.ts';
 import { familyOf, parseRanges, rangeFamily } from '../meta/ip-address.ts';
 import type { Loop } from '../meta/loop.ts';
 import { processLogger } from '../meta/process-logger.ts';
-import { openStore } from '../store/open-store.ts';
+import { connectToEtcd, openStore } from '../store/open-store.ts';
 import { type AuditLog, fileAuditLog } from './access/audit.ts';
 import { type AuditPolicy, parseAuditPolicy } from './access/audit-policy.ts';
 import { createAuthenticator, loadTokenTable } from './access/authenticate.ts';
@@ -30,6 +32,7 @@ import {
 } from './access/server-files.ts';
 import type { TokenKeys } from './access/service-account-tokens.ts';
 import { createAgentClient } from './agents/agent-client.ts';
+import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { type Capacities, defaultCapacities } from './http/overload.ts';
 import { type StreamLimits, usualStreamLimits } from './http/upgrade.ts';
 import { KeyRing } from './sealing/key-ring.ts';
@@ -40,6 +43,7 @@ interface Flags extends OidcFlags {
   oidcCaFile?: string;
   authenticationConfig?: string;
   store: string;
+  etcdDataDir?: string;
   bind?: string[];
   port: string;
   advertiseAddress?: string;
@@ -65,6 +69,10 @@ const flags = new Command('gantry-apiserver')
   .requiredOption(
     '--store <url>',
     'memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
+  )
+  .option(
+    '--etcd-data-dir <dir>',
+    'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
   )
   .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
   .option('--port <n>', 'port to listen on; 0 takes any free one', '6443')
@@ -130,7 +138,16 @@ async function main(): Promise<void> {
   refuseForeignAddress(flags);
   const { auditPolicy, followingPolicy } = await auditPolicyOfFlags();
   let files = await readServerFiles(flags.pkiDir);
-  const store = await openStore(flags.store, { clock: systemClock, logger, onBroken: endForStore });
+  const { etcdDataDir: dataDirectory } = flags;
+  const etcd = await connectToEtcd(flags.store, systemClock);
+  if (dataDirectory !== undefined && !etcd) throw new RangeError('--etcd-data-dir needs --store etcd://…');
+  const parts = { clock: systemClock, logger };
+  const store = await openStore(flags.store, {
+    ...parts,
+    onBroken: endForStore,
+    dataDirectory,
+    outageAdvice: outageAdvice(),
+  });
   const secretKeys = new KeyRing({ file: join(flags.pkiDir, 'secrets.keys') });
   await secretKeys.read().catch((error: unknown) => {
     logger.error({ err: error }, 'Secrets cannot be read');
@@ -140,6 +157,7 @@ async function main(): Promise<void> {
   const nodeClient = createAgentClient(callerIdentity(files));
   const server = createApiServer({
     store,
+    etcd,
     kinds: builtinKinds,
     batchWrites: flags.store.startsWith('etcd://'),
     logger,
@@ -173,12 +191,25 @@ async function main(): Promise<void> {
   if (flags.advertiseAddress !== undefined)
     server.advertise({ address: flags.advertiseAddress, port }, () => files['ca.crt']);
   server.aggregate(files['ca.crt']);
+  const maintenance =
+    etcd && dataDirectory !== undefined
+      ? new EtcdMaintenance({ ...parts, store, etcd, dataDirectory }).start()
+      : undefined;
   logger.info({ port, store: flags.store }, 'listening');
   stopOnSignal(async () => {
+    // Not awaited: a defragmentation may take minutes, and etcd finishes it by itself.
+    void maintenance?.stop();
     await Promise.all([renewals.stop(), following?.stop(), followingPolicy?.stop(), server.close()]);
     nodeClient.close();
+    etcd?.close();
     await store.close();
   });
+}
+
+/** Only `gantry server` sets up an etcd that the advice applies to; that of a local cluster is on the loopback interface. */
+function outageAdvice(): string | undefined {
+  if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;
+  return `etcd is unavailable: 'gantry status' shows its members; ${recoveryAdvice}`;
 }
 
 /** The Service `kubernetes` has an address of the same IP family. */

@@ -5,6 +5,7 @@
  *   await server.start();
  *   const { status, body } = await server.handle({ method: 'GET', url: '/apis/gantry.dev/v1/jobs', … });
  */
+
 import type { AnyKind } from '../kinds/define-kind.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
@@ -12,6 +13,7 @@ import { type Clock, systemClock } from '../meta/clock.ts';
 import { parseRanges } from '../meta/ip-address.ts';
 import type { Logger } from '../meta/logger.ts';
 import { type Random, systemRandom } from '../meta/random.ts';
+import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditLog } from './access/audit.ts';
 import type { AuditPolicy } from './access/audit-policy.ts';
@@ -66,6 +68,8 @@ import { QuotaUsage } from './writes/quota-usage.ts';
 
 export interface ApiServerOptions {
   store: Store;
+  /** If the store is etcd: for reports about its members. */
+  etcd?: EtcdEndpoints | undefined;
   kinds: readonly AnyKind[];
   authenticator: Authenticator;
   /** Whose tokens are good beside the cluster's own. */
@@ -235,6 +239,7 @@ function createBackend(options: ApiServerOptions): Backend {
   return {
     store,
     stored,
+    etcd: options.etcd,
     secretKeys,
     writes,
     cache,

@@ -5,7 +5,7 @@
  * calls (measured), so both are off. Calls stick to one member and move on when it is in trouble. A write
  * is sent again only when it provably never left this process; a read also when the connection broke.
  */
-import { type CallOptions, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
+import { type CallOptions, status as grpcStatus, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { noop } from 'cockatiel';
 import { Etcd3, type IOptions } from 'etcd3';
 import { ApiError } from '../meta/api-error.ts';
@@ -28,6 +28,8 @@ export interface EndpointOptions {
   clock: Clock;
   /** For one unary call; default 2000. */
   deadlineMs?: number;
+  /** What to add to the error of a call that etcd did not answer: the likely cause, or what to do. */
+  explainOutage?: () => string | undefined;
 }
 
 /** A gRPC stream, as far as it is looked after here. */
@@ -66,6 +68,8 @@ const channelOptions = {
 };
 
 export class EtcdEndpoints {
+  readonly endpoints: readonly string[];
+  readonly #options: EndpointOptions;
   readonly #members: readonly Member[];
   readonly #clock: Clock;
   /** For one unary call. */
@@ -75,7 +79,10 @@ export class EtcdEndpoints {
   #current = 0;
   #closed = false;
 
-  constructor({ endpoints, tls, clock, deadlineMs = defaultDeadlineMs }: EndpointOptions) {
+  constructor(options: EndpointOptions) {
+    const { endpoints, tls, clock, deadlineMs = defaultDeadlineMs } = options;
+    this.endpoints = endpoints;
+    this.#options = options;
     this.#clock = clock;
     this.#members = endpoints.map((endpoint) => this.#member(endpoint, tls));
     this.deadlineMs = deadlineMs;
@@ -87,6 +94,12 @@ export class EtcdEndpoints {
 
   write<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {
     return this.#attempt(call, true);
+  }
+
+  /** Calls one member, over a connection that lasts as long as `use`. */
+  at<T>(endpoint: string, use: (member: EtcdEndpoints) => Promise<T>): Promise<T> {
+    const member = new EtcdEndpoints({ ...this.#options, endpoints: [endpoint] });
+    return use(member).finally(() => member.close());
   }
 
   /** Streams end with UNAVAILABLE when the member loses its leader, instead of going silent. */
@@ -171,10 +184,17 @@ export class EtcdEndpoints {
         if (isConnectionTrouble(record) && at === this.#current) this.#moveOn();
         const mayResend = !record.sent || (!mutates && isConnectionTrouble(record));
         if (!mayResend || left === 0 || this.#clock.now() >= deadline) {
-          throw etcdError(error, record, mutates);
+          throw this.#explained(etcdError(error, record, mutates), record);
         }
       }
     }
+  }
+
+  #explained(error: ApiError, record: CallRecord): ApiError {
+    // A member without a leader reports its own timeout as UNKNOWN.
+    const isOutage = isConnectionTrouble(record) || record.code === grpcStatus.UNKNOWN;
+    const explanation = isOutage && this.#options.explainOutage?.();
+    return explanation ? new ApiError(error.reason, `${explanation} (${error.message})`, {}, error) : error;
   }
 
   #assertOpen(): void {

@@ -5,6 +5,7 @@
  * else: prefixes, int64 strings, pages, error codes. A write whose answer is lost ends in Timeout and is
  * never sent twice.
  */
+
 import { type CallOptions, setLogger } from '@grpc/grpc-js';
 import type { Etcd3, IRangeRequest, IRangeResponse, IRequestOp, IWatchRequest, IWatchResponse } from 'etcd3';
 import { ApiError, hasReason } from '../meta/api-error.ts';
@@ -13,6 +14,7 @@ import type { Logger } from '../meta/logger.ts';
 import type { Loop } from '../meta/loop.ts';
 import { type Random, systemRandom } from '../meta/random.ts';
 import { KeySpace } from './etcd-codec.ts';
+import { diskShortage } from './etcd-disk.ts';
 import { EtcdEndpoints, type EtcdTls } from './etcd-endpoints.ts';
 import { EtcdLeaseStream } from './etcd-lease-stream.ts';
 import { EtcdWatch } from './etcd-watch.ts';
@@ -47,6 +49,10 @@ export interface EtcdOptions {
   deadlineMs?: number;
   /** Compaction is for the whole etcd; only its one owner asks for it. Default: never. */
   compactEverySeconds?: number;
+  /** Of the member on this machine, if the API server maintains etcd. Puts are refused while its disk is full. */
+  dataDirectory?: string | undefined;
+  /** What an administrator can do when etcd does not answer. */
+  outageAdvice?: string | undefined;
 }
 
 /** Of one transaction, unless etcd is told another number. */
@@ -68,6 +74,7 @@ export class EtcdStore implements Store {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #random: Random;
+  readonly #dataDirectory: string | undefined;
   readonly #compaction: Loop | undefined;
   /** The newest compact revision heard of. */
   #compactRevision: Revision = 0;
@@ -76,7 +83,10 @@ export class EtcdStore implements Store {
     const { clock, logger, random = systemRandom, prefix = '/gantry/', compactEverySeconds = 0 } = options;
     // Its own way is text on standard error.
     setLogger({ error: (problem: unknown) => logger.warn({ problem }, 'a connection to etcd') });
-    this.#endpoints = new EtcdEndpoints(options);
+    this.#dataDirectory = options.dataDirectory;
+    const explainOutage = (): string | undefined =>
+      diskShortage(options.dataDirectory) ?? options.outageAdvice;
+    this.#endpoints = new EtcdEndpoints({ ...options, explainOutage });
     this.#keys = new KeySpace(prefix);
     this.#leases = new EtcdLeaseStream(this.#endpoints, clock);
     this.#clock = clock;
@@ -117,6 +127,10 @@ export class EtcdStore implements Store {
 
   async transact(transaction: Transaction): Promise<TransactionResult> {
     checkTransaction(transaction);
+    const diskFull = diskShortage(this.#dataDirectory);
+    // Not InsufficientStorage: other servers may have space, and clients move on to them only after a 503.
+    if (diskFull && transaction.operations.some(({ type }) => type === 'put'))
+      throw new ApiError('ServiceUnavailable', diskFull);
     const keys = transaction.compares.map(({ key }) => this.#keys.key(key));
     const request = {
       compare: transaction.compares.map(({ modRevision }, at) => ({
@@ -216,10 +230,14 @@ export class EtcdStore implements Store {
 
   /** etcd raises the alarm at `--quota-backend-bytes`, and keeps it up until somebody takes it back. */
   async shortage(): Promise<string | undefined> {
+    const diskFull = diskShortage(this.#dataDirectory);
+    if (diskFull) return diskFull;
     const { alarms } = await this.#endpoints.read((client, options) =>
       client.maintenance.alarm({ action: 'Get' }, options),
     );
     if (!alarms.some(({ alarm }) => alarm === 'Nospace')) return undefined;
+    if (this.#dataDirectory !== undefined)
+      return 'etcd has reached its quota and accepts no writes: the API server compacts and defragments it within a minute; if this message stays, delete objects';
     const cure = `'etcdctl compact ${await this.#currentRevision()}', 'etcdctl defrag' and 'etcdctl alarm disarm'`;
     return `etcd has reached its quota and takes no more writes: delete what nobody needs, then run ${cure}`;
   }

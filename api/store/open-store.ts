@@ -5,15 +5,17 @@
  *   embedded:<directory>
  *   etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]
  */
+
 import { readFile } from 'node:fs/promises';
 import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../meta/clock.ts';
 import type { Logger } from '../meta/logger.ts';
-import type { EtcdTls } from './etcd-endpoints.ts';
+import type { EtcdEndpoints, EtcdTls } from './etcd-endpoints.ts';
+import type { EtcdOptions } from './etcd-store.ts';
 import { defaultCompactEverySeconds } from './periodic-compaction.ts';
 import type { Store } from './store.ts';
 
-export interface OpenStoreOptions {
+export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'outageAdvice'> {
   clock: Clock;
   logger: Logger;
   /** The store has to be opened again, which this process cannot do while it has it open. */
@@ -61,6 +63,15 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       return options.isMoveTarget ? store : new ContinuedStore(store);
     }
   }
+}
+
+/** Connections for calls about etcd itself, such as its members. Undefined if the store is not etcd. */
+export async function connectToEtcd(url: string, clock: Clock): Promise<EtcdEndpoints | undefined> {
+  const address = parseStoreAddress(url);
+  if (address.type !== 'etcd') return undefined;
+  const { EtcdEndpoints } = await import('./etcd-endpoints.ts');
+  const tls = address.tlsFiles && (await readTls(address.tlsFiles));
+  return new EtcdEndpoints({ endpoints: address.endpoints, tls, clock });
 }
 
 export function parseStoreAddress(url: string): StoreAddress {

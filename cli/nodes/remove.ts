@@ -1,8 +1,10 @@
-/** `gantry remove node/n3`: drained, taken out of the cluster, and its certificates are of no use afterwards. */
+/** `gantry remove node/n3`: drains and deletes the node, and revokes its certificates. A dead server also loses its etcd member. */
+import { serverPath } from '../../api/kinds/nodes/control-plane.ts';
 import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf, volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes } from '../output/failure.ts';
@@ -13,7 +15,15 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
   const { client } = await context.session();
   const failed: string[] = [];
   const code = await eachReported(context, nodeNames(args), async (name) => {
-    const { status } = await client.get(Node, { name });
+    const wasServer = await removeDeadServer(client, name);
+    if (wasServer === 'removed') context.io.out(`etcd member ${name} removed\n`);
+    const node = await client.get(Node, { name }).catch((error: unknown) => {
+      // A server started with --no-agent has no Node.
+      if (wasServer === undefined || !hasReason(error, 'NotFound')) throw error;
+      if (wasServer instanceof ApiError) throw wasServer;
+    });
+    if (!node) return;
+    const { status } = node;
     // Nobody would say of a silent node that its tasks have ended.
     const isDrained =
       !isConditionTrue(status.conditions, 'Ready') || (await drain(context, [name], options)) === 0;
@@ -35,3 +45,16 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
   });
   return failed.length > 0 ? exitCodes.failed : code;
 };
+
+/** Resolves with the refusal if the server is running, and with undefined if the machine is no server. */
+async function removeDeadServer(client: Client, name: string): Promise<'removed' | ApiError | undefined> {
+  try {
+    await client.raw(serverPath(name), { method: 'DELETE' });
+    return 'removed';
+  } catch (error) {
+    if (error instanceof ApiError && error.reason === 'Conflict') return error;
+    // A user who is not an administrator may still be allowed to remove nodes.
+    if (hasReason(error, 'NotFound', 'Forbidden', 'MethodNotAllowed')) return undefined;
+    throw error;
+  }
+}

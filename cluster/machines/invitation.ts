@@ -1,4 +1,5 @@
 /** Whether the cluster knows this machine, and if not, the way in that a join token opens. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,11 +12,12 @@ import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-tok
 import type { Clock } from '../../api/meta/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { firstContact } from '../../client/access/first-contact.ts';
+import { firstContact, serverUrlOf } from '../../client/access/first-contact.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { usualClusterName } from './cluster-name.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import { removedError } from './saved-members.ts';
 
 export interface Invitation {
   config: ClusterConfig;
@@ -35,7 +37,7 @@ export async function invitationOf(
   home: MachineHome,
   { known, server, token, clock }: Asked,
 ): Promise<Invitation | undefined> {
-  if (known?.server)
+  if (known?.server && !known.server.member?.isRemoved)
     throw new ApiError(
       'Conflict',
       `this machine is a server of cluster ${known.cluster}: 'gantry server' starts it`,
@@ -45,7 +47,8 @@ export async function invitationOf(
       'Conflict',
       `this machine is node ${known.name} of cluster ${known.cluster}, and the token is for another one: 'gantry leave' first`,
     );
-  if (known && (await isKnownToCluster(home, clock))) return undefined;
+  if (known?.server && (server === undefined || token === undefined)) throw removedError(known);
+  if (known && !known.server && (await isKnownToCluster(home, server, clock))) return undefined;
   if (server === undefined || token === undefined)
     throw new ApiError(
       'BadRequest',
@@ -79,12 +82,19 @@ async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promi
 }
 
 /** Whether the certificate that it has is still good. Throws what the client throws when nobody can tell. */
-async function isKnownToCluster(home: MachineHome, clock: Clock): Promise<boolean> {
+async function isKnownToCluster(
+  home: MachineHome,
+  server: string | undefined,
+  clock: Clock,
+): Promise<boolean> {
   const file = join(home.pki, 'node-client.crt');
   if (!existsSync(file)) return false;
   const { untilMs } = validityOf(readCertificate(await readFile(file)));
   if (untilMs <= clock.now()) return false;
-  const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
+  const config = await loadClusterConfig([kubeconfigIn(home, 'node')]);
+  // The address that the user gives is the one to verify: it goes into the kubeconfig.
+  const { servers: _known, serversFile: _file, ...identity } = config;
+  const client = connect(server === undefined ? config : { ...identity, server: serverUrlOf(server) });
   try {
     await client.get(Namespace, { name: systemNamespace });
     return true;

@@ -1,16 +1,17 @@
 /**
  * `gantry join --server`: makes this machine a further server of a cluster that is there. The token gets it an authority
  * under the cluster's; with that it signs for itself, and joins the store as an administrator. From then on it is like the first,
- * and `gantry server` starts it.
+ * and `gantry server` starts it. A server whose etcd member was removed joins again in the same way.
  */
-import { readFile, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Service } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { sleep } from '../../api/meta/clock.ts';
 import { kubernetesServiceName } from '../../api/server/upkeep/kubernetes-service-names.ts';
-import { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
+import { membersOf } from '../../api/store/etcd-members.ts';
 import { parseDuration } from '../../cli/output/age.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
@@ -18,17 +19,26 @@ import { requestCertificate, serverAuthority } from '../../client/access/request
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { writeJson } from '../cluster-home.ts';
-import { addMember, giveVotes, membersOf } from '../members/membership.ts';
+import { addMember, giveVotes } from '../members/membership.ts';
 import { clientEndpoint, type StoreMember, storeUrl } from '../members/store-member.ts';
 import type { JoinFlags } from '../options.ts';
 import { Steps } from '../steps.ts';
+import { withEtcd } from './etcd-access.ts';
 import type { Invitation } from './invitation.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
-import { createMachineHome, kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import {
+  createMachineHome,
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+} from './machine-home.ts';
 import { refuseToken, writeIdentity } from './node-identity.ts';
 import { planServer, refuseOtherFamilies } from './plan-machine.ts';
+import { besideStore } from './recover-quorum.ts';
+import { saveMembers } from './saved-members.ts';
 import { prepareServer, startServer } from './server.ts';
 import { storeDirectory } from './store-directory.ts';
 
@@ -69,7 +79,7 @@ async function plan(
   const towards = await addressTowards(config.server);
   const addresses = [...new Set([...(towards ? [towards] : []), ...facts.addresses])];
   const machine = planServer(
-    undefined,
+    await readMachine(home),
     { ...flags, name: cluster },
     { home, facts: { ...facts, addresses, canHaveMember: true } },
   );
@@ -100,8 +110,10 @@ async function joinStore(
   { server }: ClusterConfig,
   { home, clock }: MachineContext,
 ): Promise<StoreMember[]> {
-  const { member: _member, ...base } = machine.server!;
+  const { member, ...base } = machine.server!;
   const joined = { ...base, hasJoined: true };
+  // `gantry remove` has revoked it.
+  if (member?.isRemoved) await rm(join(home.pki, 'node-client.crt'), { force: true });
   await ensureOwnCertificates(home, { ...machine, server: joined });
   // Its own server does not run yet.
   const client = connect({
@@ -126,29 +138,20 @@ async function joinStore(
       await requestCertificate(client, serverAuthority(machine.name, 'store')),
     );
     await ensureOwnCertificates(home, { ...machine, server: { ...joined, member: {} } });
+    // It may hold writes that the cluster never got.
+    if (member?.isRemoved && existsSync(home.store))
+      await rename(home.store, besideStore({ home, clock }, 'removed'));
     // What an earlier try has left is no data: its member was never heard.
     await rm(home.store, { recursive: true, force: true });
-    const access = await accessTo(home, others, { clock });
-    const joining = await addMember(access, machine, clock).finally(() => access.close());
+    const joining = await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) =>
+      addMember(etcd, machine, clock),
+    );
     const store = storeUrl([machine, ...others], home.storePki);
     await writeJson(home.recordFile, { ...machine, server: { ...joined, store, member: { joining } } });
     return others;
   } finally {
     client.close();
   }
-}
-
-export async function accessTo(
-  home: MachineHome,
-  members: readonly StoreMember[],
-  { clock }: Pick<MachineContext, 'clock'>,
-): Promise<EtcdEndpoints> {
-  const read = (file: string): Promise<Buffer> => readFile(join(home.storePki, file));
-  const [ca, cert, key] = await Promise.all([read('ca.crt'), read('member.crt'), read('member.key')]);
-  const tls = { ca, cert, key };
-  // gRPC names addresses as it names hosts, of which Node would tell the user.
-  process.noDeprecation = true;
-  return new EtcdEndpoints({ endpoints: members.map(clientEndpoint), tls, clock });
 }
 
 /** Once it has all data. */
@@ -158,9 +161,9 @@ async function voteWithOthers(
   { home, clock }: MachineContext,
   timeoutMs: number,
 ): Promise<void> {
-  const access = await accessTo(home, others, { clock });
+  const endpoints = others.map(clientEndpoint);
   const untilMs = clock.monotonicMs() + timeoutMs;
-  try {
+  await withEtcd({ home, clock }, endpoints, async (access) => {
     while (!(await membersOf(access)).some((member) => member.name === name)) {
       if (clock.monotonicMs() > untilMs)
         throw new ApiError(
@@ -170,7 +173,6 @@ async function voteWithOthers(
       await sleep(clock, pollMs);
     }
     await giveVotes(access, clock);
-  } finally {
-    access.close();
-  }
+  });
+  await saveMembers({ home, clock }, endpoints);
 }

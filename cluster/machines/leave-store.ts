@@ -4,8 +4,8 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { removeMember } from '../members/membership.ts';
-import type { StoreMember } from '../members/store-member.ts';
-import { accessTo } from './join-server.ts';
+import { clientEndpoint, type StoreMember } from '../members/store-member.ts';
+import { withEtcd } from './etcd-access.ts';
 import type { MachineContext } from './machine-context.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { forgetMember, storeDirectory } from './store-directory.ts';
@@ -24,14 +24,15 @@ export function otherMembers(home: MachineHome, { name, server }: MachineRecord)
 }
 
 export async function leaveStore(
-  { name }: MachineRecord,
+  { name, server }: MachineRecord,
   others: readonly StoreMember[],
   { home, clock }: Pick<MachineContext, 'home' | 'clock'>,
 ): Promise<void> {
+  // A member of this name is then its replacement.
+  if (server?.member?.isRemoved) return;
   // First: without its member, the API server of this machine answers nothing.
   await asAdmin(home, (client) => forgetMember(client, name));
-  const access = await accessTo(home, others, { clock });
-  await removeMember(access, name, clock).finally(() => access.close());
+  await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) => removeMember(etcd, name, clock));
 }
 
 async function asAdmin<T>(home: MachineHome, act: (client: Client) => Promise<T>): Promise<T> {

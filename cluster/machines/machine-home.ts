@@ -46,6 +46,8 @@ export interface ServerRecord extends Pick<ClusterRecord, 'store'> {
 export interface MemberRecord {
   /** What it is started with for the first time (cluster/members); absent: it was the first. */
   joining?: string;
+  /** The cluster has removed it. The machine runs no server processes until it joins again. */
+  isRemoved?: boolean;
 }
 
 export interface AgentRecord {

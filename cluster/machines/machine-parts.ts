@@ -31,10 +31,14 @@ export function machineParts(
   { installation: own, isRoot, hasLogs }: PartsSetting,
 ): Part[] {
   const installation = installationOf(machine, own);
-  const programs = [...serverPrograms(home, machine), ...agentPrograms(home, machine, isRoot)];
-  return [...storeMember(home, machine), ...programs.map((program) => processOf(installation, program))].map(
-    (part) => ({ ...part, ...(hasLogs ? { logFile: join(home.logs, `${part.name}.log`) } : {}) }),
-  );
+  const toPart = (program: Program): Part => processOf(installation, program);
+  const server = machine.server?.member?.isRemoved
+    ? []
+    : [...storeMember(home, machine), ...serverPrograms(home, machine).map(toPart)];
+  return [...server, ...agentPrograms(home, machine, isRoot).map(toPart)].map((part) => ({
+    ...part,
+    ...(hasLogs ? { logFile: join(home.logs, `${part.name}.log`) } : {}),
+  }));
 }
 
 function storeMember(home: MachineHome, { name, address, server }: MachineRecord): Part[] {
@@ -86,6 +90,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
   const dashboardSocket = join(home.run, 'dashboard.sock');
   const apiServer = [
     ...['--store', server.store],
+    ...(server.member ? ['--etcd-data-dir', home.store] : []),
     ...['--bind', '127.0.0.1', '--bind', address],
     ...['--port', String(server.port)],
     ...['--advertise-address', address],

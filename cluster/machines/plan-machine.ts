@@ -10,7 +10,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { canonicalAddress, familyNames, familyOf } from '../../api/meta/ip-address.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
-import { storeUrl } from '../members/store-member.ts';
+import { addressIn, endpointsInUrl, storeUrl } from '../members/store-member.ts';
 import type { MachineFlags, ServerFlags } from '../options.ts';
 import { usualClusterName } from './cluster-name.ts';
 import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
@@ -45,7 +45,8 @@ export function planServer(
   const port = options.port === undefined ? (known?.server?.port ?? usualServerPort) : portOf(options.port);
   const own = planMachine(known, options, facts);
   const { port: _port, names: _names, ...keeping } = known?.server ?? firstStore(home, own.place, facts);
-  const kept = options.store === undefined ? keeping : { store: options.store };
+  const moved = keeping.member ? { store: withOwnEndpoint(keeping.store, own.place, home) } : {};
+  const kept = options.store === undefined ? { ...keeping, ...moved } : { store: options.store };
   const hasAgent = options.agent ?? (known ? known.agent !== undefined : true);
   return {
     cluster,
@@ -75,6 +76,12 @@ export function refuseOtherFamilies(
       'Conflict',
       `the cluster has addresses of ${families.join(' and ')}: say one of each that this machine has with --address, in this order`,
     );
+}
+
+/** The first endpoint of a store URL is the member of this machine. */
+function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home: MachineHome): string {
+  const [, ...others] = endpointsInUrl(url).map((endpoint) => ({ address: addressIn(endpoint) }));
+  return storeUrl([own, ...others], home.storePki);
 }
 
 type StoreRecord = Omit<ServerRecord, 'port' | 'names'>;

@@ -2,12 +2,14 @@
  * Has the processes of this machine run: in this process, by systemd, or in the background where there is none. One
  * that runs already is told to read machine.json anew.
  */
+
 import { spawn } from 'node:child_process';
 import { existsSync, openSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { endParts } from '../ended-parts.ts';
 import { isAlive, signal } from '../machine/process-identity.ts';
 import type { Installation } from '../parts.ts';
 import { readParts } from '../supervisor.ts';
@@ -66,6 +68,12 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
   signal(supervisor, 'SIGUSR2');
   while (isAlive(supervisor)) await sleep(clock, pollMs);
   await startMachine(home, { installation, clock });
+}
+
+/** Ends the supervisor and its processes until `startMachine`; containers keep running. */
+export async function stopMachine(home: MachineHome, clock: Clock): Promise<void> {
+  if (usesSystemd(home) && existsSync(unitFile)) await execa('systemctl', ['stop', unitName]);
+  await endParts(home, clock);
 }
 
 /** Repeatable. */

@@ -2,14 +2,15 @@
  * Where the store of several servers is, for the next one that joins: each tells its own address. Only administrators read
  * it; who has no certificate of the store's authority gains nothing by it.
  */
-import { systemNamespace } from '../../api/kinds/names.ts';
+import {
+  memberKeyPrefix,
+  storeRecord as metadata,
+  serversInRecord,
+} from '../../api/kinds/nodes/control-plane.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { StoreMember } from '../members/store-member.ts';
-
-const metadata = { namespace: systemNamespace, name: 'gantry-store' };
-const memberPrefix = 'member.';
 
 export interface StoreDirectory {
   /** PEM: the root that all members trust. */
@@ -22,14 +23,14 @@ export async function tellMember(
   { name, address }: StoreMember,
   authority: string,
 ): Promise<void> {
-  const data = { authority, [`${memberPrefix}${name}`]: address };
+  const data = { authority, [`${memberKeyPrefix}${name}`]: address };
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
   const fieldManager = `gantry-server-${name}`;
   await client.patch(ConfigMap, metadata, { type: 'apply', body, fieldManager, force: true });
 }
 
 export async function forgetMember(client: Pick<Client, 'patch'>, name: string): Promise<void> {
-  const body = { data: { [`${memberPrefix}${name}`]: null } };
+  const body = { data: { [`${memberKeyPrefix}${name}`]: null } };
   await client.patch(ConfigMap, metadata, { type: 'merge', body });
 }
 
@@ -37,10 +38,7 @@ export async function forgetMember(client: Pick<Client, 'patch'>, name: string):
 export async function storeDirectory(client: Pick<Client, 'get'>): Promise<StoreDirectory> {
   try {
     const { data = {} } = await client.get(ConfigMap, metadata);
-    const members = Object.entries(data)
-      .filter(([key]) => key.startsWith(memberPrefix))
-      .map(([key, address]) => ({ name: key.slice(memberPrefix.length), address }));
-    return { authority: data['authority'] ?? '', members };
+    return { authority: data['authority'] ?? '', members: serversInRecord(data) };
   } catch (error) {
     if (!hasReason(error, 'NotFound')) throw error;
     throw new ApiError(

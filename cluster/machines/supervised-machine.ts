@@ -1,4 +1,5 @@
 /** The processes of this machine, kept running as machine.json says, until they are ended; containers run on. */
+
 import { chmod } from 'node:fs/promises';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Logger } from '../../api/meta/logger.ts';
@@ -11,9 +12,11 @@ import { Supervisor } from '../supervisor.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
 import { machineParts, type PartsSetting, rangesOf } from './machine-parts.ts';
+import { checkMembership } from './saved-members.ts';
 
 /** A server signs for itself; its processes read renewed files while they run. */
 const renewalIntervalMs = 3_600_000;
+const membershipIntervalMs = 5000;
 
 export interface SupervisedMachine {
   /** Whoever reads in parts.json that it runs may send this process signals: it listens to them by then. */
@@ -66,7 +69,27 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       if (machine?.server) await ensureOwnCertificates(home, machine);
     },
   });
+  let wasRemoved = false;
+  const membership = new Loop({
+    name: 'etcd-membership',
+    intervalMs: membershipIntervalMs,
+    clock,
+    logger,
+    step: async () => {
+      const isRemoved = await checkMembership({ home, clock });
+      const isNews = isRemoved && !wasRemoved;
+      wasRemoved = isRemoved;
+      if (!isNews) return;
+      logger.error(
+        {},
+        "the cluster has removed this etcd member: stopping the server; 'gantry server' says how to join again",
+      );
+      supervisor.setParts(await parts());
+    },
+  });
   const handOver = async (): Promise<void> => {
+    // Not awaited: without a quorum a turn takes seconds, and it starts no process.
+    void membership.stop();
     await renewals.stop();
     await supervisor.stop();
   };
@@ -79,6 +102,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       renewals.start();
       await refuseServices();
       await supervisor.start(await parts());
+      membership.start();
     },
     reload: async () => {
       await refuseServices();

@@ -4,14 +4,7 @@
  * A new member learns first, without a vote: until it has all data, it would only be one more that can be missing. Of an
  * even number, one never gets a vote: two voters cannot do without either, while one voter and a copy can do without the copy.
  */
-
-export interface KnownMember {
-  id: string;
-  /** Empty until it was started. */
-  name: string;
-  peerUrl: string;
-  isLearner: boolean;
-}
+import type { KnownMember } from '../../api/store/etcd-members.ts';
 
 export interface Joining {
   /** Members that the new one takes the place of: the same machine without its data, or under another address. */
@@ -34,12 +27,4 @@ export function decideJoining(
   const add = !members.some(isAwaited);
   const learners = members.filter((member) => member.isLearner && member.name !== '' && !isReplaced(member));
   return { remove, promote: add ? learners : [], add };
-}
-
-/** Who gets a vote now that nobody else joins. */
-export function decideVotes(members: readonly KnownMember[]): KnownMember[] {
-  const learners = members.filter(({ isLearner }) => isLearner);
-  const started = learners.filter(({ name }) => name !== '');
-  const votes = members.length - learners.length;
-  return started.slice(0, started.length - ((votes + started.length + 1) % 2));
 }

@@ -5,30 +5,33 @@
  *   … start etcd with memberArgs(member, { …, joining }) …
  *   await giveVotes(store, clock);
  */
-import type { IMember } from 'etcd3';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../api/meta/clock.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
-import { decideJoining, decideVotes, type KnownMember } from './decide-members.ts';
+import {
+  decideVotes,
+  type KnownMember,
+  membersOf,
+  probeMembers,
+  promoteById,
+  removeById,
+} from '../../api/store/etcd-members.ts';
+import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 
 const pauseMs = 200;
 /** A learner first gets a copy of everything. */
 const patienceMs = 120_000;
 
-export async function membersOf(store: EtcdEndpoints): Promise<KnownMember[]> {
-  const { members } = await store.read((client, options) => client.cluster.memberList({}, options));
-  return members.map(knownMember);
-}
-
 /**
  * For a member without data: a new one, one that has lost its disk, or one in the place of a dead machine of that name. Gives
- * what it is to be started with.
+ * what it is to be started with. Throws ApiError Conflict if the member that it would replace is running.
  */
 export async function addMember(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<string> {
   const wanted = { name: member.name, peerUrl: peerUrl(member) };
   await untilTaken(clock, async () => {
     const { remove, promote, add } = decideJoining(await membersOf(store), wanted);
+    if (remove.length > 0) await refuseRunning(store, remove, member);
     for (const { id } of remove) await removeById(store, id);
     for (const { id } of promote) await promoteById(store, id);
     if (!add) return;
@@ -38,6 +41,33 @@ export async function addMember(store: EtcdEndpoints, member: StoreMember, clock
   });
   const others = (await membersOf(store)).filter(({ name }) => name !== '');
   return [...others, wanted].map((each) => `${each.name}=${each.peerUrl}`).join(',');
+}
+
+async function refuseRunning(
+  store: EtcdEndpoints,
+  replaced: readonly KnownMember[],
+  { name, address }: StoreMember,
+): Promise<void> {
+  const members = await probeMembers(store);
+  const running = members.find(({ id, status }) => status && replaced.some((each) => each.id === id));
+  if (!running) return;
+  throw new ApiError(
+    'Conflict',
+    running.name === name
+      ? `a server named ${name} is running at ${running.endpoint}: choose another --node-name, or run 'gantry leave' there first`
+      : `etcd still has ${address} as the address of server ${running.name}, which is running at ${running.endpoint}: run 'gantry server' there to update it, then join again`,
+  );
+}
+
+/** After a change of the member's address. The other members keep dialing the old one until then. */
+export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<void> {
+  await untilTaken(clock, async () => {
+    const known = (await membersOf(store)).find(({ name }) => name === member.name);
+    if (!known || known.peerUrl === peerUrl(member)) return;
+    await store.write((client, options) =>
+      client.cluster.memberUpdate({ ID: known.id, peerURLs: [peerUrl(member)] }, options),
+    );
+  });
 }
 
 /** Resolves when the members that are to have a vote have one: when these have all data. */
@@ -61,19 +91,6 @@ export async function removeMember(store: EtcdEndpoints, name: string, clock: Cl
   await giveVotes(store, clock);
 }
 
-async function removeById(store: EtcdEndpoints, ID: string): Promise<void> {
-  try {
-    await store.write((client, options) => client.cluster.memberRemove({ ID }, options));
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
-}
-
-/** Refused while it does not have all data. */
-async function promoteById(store: EtcdEndpoints, ID: string): Promise<void> {
-  await store.write((client, options) => client.cluster.memberPromote({ ID }, options));
-}
-
 /** etcd refuses a change while a member is not in step, or the one before it has just been made. */
 async function untilTaken(clock: Clock, change: () => Promise<unknown>): Promise<void> {
   const deadlineMs = clock.monotonicMs() + patienceMs;
@@ -87,8 +104,4 @@ async function untilTaken(clock: Clock, change: () => Promise<unknown>): Promise
     }
     await sleep(clock, pauseMs);
   }
-}
-
-function knownMember({ ID, name, peerURLs, isLearner }: IMember): KnownMember {
-  return { id: ID, name, peerUrl: peerURLs[0] ?? '', isLearner };
 }

@@ -7,8 +7,10 @@
  *
  * This room: the store of several servers.
  */
+
 import { join } from 'node:path';
 import { hostAndPort } from '../../api/meta/ip-address.ts';
+import { parseStoreAddress } from '../../api/store/open-store.ts';
 
 export interface StoreMember {
   /** That of its machine. */
@@ -29,18 +31,32 @@ export interface MemberSetting {
    * started with counts.
    */
   joining?: string | undefined;
-  /** The other members are lost for good: it goes on alone, with the data it has. Once only. */
-  goesOnAlone?: boolean;
+  /** Removes all other members and keeps the data. For one start only. */
+  forceNewCluster?: boolean;
 }
 
 export const peerUrl = ({ address, peerPort = 2380 }: StoreMember): string =>
   `https://${hostAndPort(address, peerPort)}`;
-export const clientEndpoint = ({ address, clientPort = 2379 }: StoreMember): string =>
+export const clientEndpoint = ({ address, clientPort = 2379 }: Omit<StoreMember, 'name'>): string =>
   hostAndPort(address, clientPort);
+
+/** The member of this machine, whatever its address is. */
+export const localEndpoint = clientEndpoint({ address: '127.0.0.1' });
+
+/** The host of a URL or of `host:port`, without the brackets of an IPv6 address. */
+export function addressIn(place: string): string {
+  return new URL(place.includes('://') ? place : `https://${place}`).hostname.replace(/^\[|\]$/g, '');
+}
+
+/** Of what `storeUrl` returns. */
+export function endpointsInUrl(url: string): string[] {
+  const address = parseStoreAddress(url);
+  return address.type === 'etcd' ? address.endpoints : [];
+}
 
 /** For etcd 3.4 and newer. */
 export function memberArgs(member: StoreMember, setting: MemberSetting): string[] {
-  const { directory, pki, joining, goesOnAlone } = setting;
+  const { directory, pki, joining, forceNewCluster } = setting;
   const { name, clientPort = 2379 } = member;
   const file = (ending: string): string => join(pki, ending);
   const flags = {
@@ -65,13 +81,13 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
     'quota-backend-bytes': String(4 * 1024 ** 3),
     'max-txn-ops': '10000',
     'log-level': 'warn',
-    ...(goesOnAlone ? { 'force-new-cluster': 'true' } : {}),
+    ...(forceNewCluster ? { 'force-new-cluster': 'true' } : {}),
   };
   return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
 }
 
 /** For `--store`: of these, the first is asked as long as it answers. */
-export function storeUrl(members: readonly StoreMember[], pki: string): string {
+export function storeUrl(members: readonly Omit<StoreMember, 'name'>[], pki: string): string {
   const query = new URLSearchParams({
     ca: join(pki, 'ca.crt'),
     cert: join(pki, 'member.crt'),

@@ -1,4 +1,5 @@
-/** Three servers made with one command each: any of them may be lost, and the first may leave. */
+/** Three servers made with one command each: any of them may be lost, two of them too, and the first may leave. */
+import { existsSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
@@ -59,6 +60,31 @@ it('a server whose machine is lost is replaced under its name', async () => {
   await join(third, second);
   expect(await read(third, 'two')).toBe('configmap/two');
 });
+
+it('the survivor of three recovers the quorum with every write, and the cluster grows back to three', async () => {
+  const recover = () => first.run('server', '--recover-quorum');
+  await expect(recover()).rejects.toThrow('still has a quorum');
+  await write(third, 'last');
+  // The read makes sure that the survivor knows that the write is committed.
+  expect(await read(first, 'last')).toBe('configmap/last');
+  await Promise.all([second.kill(), third.lose()]);
+  expect((await first.tryGantry('status')).stdout).toContain("run 'gantry server --recover-quorum'");
+
+  const [, copy = ''] = /earlier data is in (\S+);/.exec((await recover()).stdout) ?? [];
+  expect(existsSync(`${copy}/member/snap/db`)).toBe(true);
+  rmSync(copy, { recursive: true });
+  const { stdout } = await first.gantry('get', 'configmap', 'one', 'two', 'last', '-o', 'name');
+  expect(stdout).toBe('configmap/one\nconfigmap/two\nconfigmap/last');
+
+  // Its disk has survived after all.
+  await expect(second.run('server')).rejects.toThrow('server s2 was removed from the etcd');
+  await join(second);
+  await join(third);
+  expect(await read(third, 'last')).toBe('configmap/last');
+  expect((await second.tryGantry('status')).stdout).toContain(
+    '3 of 3 voting members healthy; tolerates 1 failure',
+  );
+}, 300_000);
 
 it('the first leaves, and the others go on', async () => {
   await first.run('leave');

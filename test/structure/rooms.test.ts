@@ -11,7 +11,7 @@ const orders: Record<string, readonly string[]> = {
     'server',
     'handle-request',
     'aggregation',
-    'route backup',
+    'route backup control-plane',
     'health',
     'upkeep documents computed verbs journal',
     'state-metrics',

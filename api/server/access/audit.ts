@@ -3,7 +3,16 @@
  *
  * Invariant: the files together are never larger than `maxBytes` × (`backups` + 1), but for one line each.
  */
-import { createWriteStream, existsSync, openSync, renameSync, statSync, type WriteStream } from 'node:fs';
+import {
+  createWriteStream,
+  existsSync,
+  fstatSync,
+  openSync,
+  readSync,
+  renameSync,
+  statSync,
+  type WriteStream,
+} from 'node:fs';
 
 export interface AuditRecord {
   time: string;
@@ -64,11 +73,24 @@ export interface AuditLogOptions {
 export function fileAuditLog(file: string, { maxBytes, backups, onError }: AuditLogOptions): AuditLog {
   let bytes = existsSync(file) ? statSync(file).size : 0;
   let stream = open();
+  let isClosed = false;
 
   function open(): WriteStream {
-    const opened = createWriteStream(file, { fd: openSync(file, 'a', 0o600) });
+    const fd = openSync(file, 'a+', 0o600);
+    const opened = createWriteStream(file, { fd });
     opened.once('error', onError);
+    if (endsWithinLine(fd)) opened.write('\n');
     return opened;
+  }
+
+  /** An error such as a full disk destroys the stream. The records until it can be written again are lost. */
+  function reopen(): void {
+    try {
+      stream = open();
+      bytes = statSync(file).size;
+    } catch (error) {
+      onError(error as Error);
+    }
   }
 
   function rotate(): void {
@@ -87,14 +109,25 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
   return {
     write(record) {
       // A watch may report its end after the server has closed the log.
-      if (stream.writableEnded) return;
+      if (isClosed) return;
+      if (stream.destroyed) reopen();
       const line = Buffer.from(`${JSON.stringify(record)}\n`);
       if (bytes > 0 && bytes + line.length > maxBytes) rotate();
       bytes += line.length;
       stream.write(line);
     },
-    close: () => new Promise((resolve) => stream.end(resolve)),
+    close() {
+      isClosed = true;
+      return new Promise((resolve) => stream.end(() => resolve()));
+    },
   };
+}
+
+/** Whether a failed write has left a part of a record. */
+function endsWithinLine(fd: number): boolean {
+  const { size } = fstatSync(fd);
+  const last = Buffer.alloc(1);
+  return size > 0 && readSync(fd, last, 0, 1, size - 1) === 1 && last.toString() !== '\n';
 }
 
 function putAside(file: string, backups: number): void {

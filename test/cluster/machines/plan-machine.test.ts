@@ -63,6 +63,23 @@ describe('a server', () => {
     expect(alone.server).toEqual({ port: 6443, names: [], store: 'memory' });
   });
 
+  it('reaches its own etcd member at its new address, and the others as before', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const known = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
+    known.server!.store = known.server!.store.replace(':2379', ':2379,10.0.0.20:2379');
+    const moved = { home, facts: { ...facts, addresses: ['10.0.0.33'] } };
+    const { server } = planServer(known, { ...options, address: '10.0.0.33' }, moved);
+    expect(server?.store).toBe(known.server!.store.replace('10.0.0.10', '10.0.0.33'));
+  });
+
+  it('runs only its agent once the cluster has removed its etcd member', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
+    machine.server!.member = { isRemoved: true };
+    const parts = machineParts(home, machine, { installation, isRoot: true, hasLogs: false });
+    expect(parts.map(({ name }) => name)).toEqual([`node-${machine.name}`]);
+  });
+
   it.each<[Partial<ServerFlags>, string]>([
     [
       { address: '10.0.0.99' },

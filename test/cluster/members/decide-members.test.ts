@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { decideJoining, decideVotes, type KnownMember } from '../../../cluster/members/decide-members.ts';
+import { decideVotes, type KnownMember } from '../../../api/store/etcd-members.ts';
+import { decideJoining } from '../../../cluster/members/decide-members.ts';
 
 const member = (name: string, isLearner = false): KnownMember => ({
   id: name,

@@ -9,11 +9,13 @@ import { systemClock } from '../../../api/meta/clock.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
+import { membersOf, probeMembers } from '../../../api/store/etcd-members.ts';
 import { openStore } from '../../../api/store/open-store.ts';
-import { addMember, giveVotes, membersOf, removeMember } from '../../../cluster/members/membership.ts';
+import { addMember, giveVotes, removeMember, updatePeerUrl } from '../../../cluster/members/membership.ts';
 import {
   clientEndpoint,
   memberArgs,
+  peerUrl,
   type StoreMember,
   storeUrl,
 } from '../../../cluster/members/store-member.ts';
@@ -41,8 +43,8 @@ beforeAll(async () => {
     'member.key': identity.keyPem,
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);
-  const ports = await freePorts(6);
-  members = ['m1', 'm2', 'm3'].map((name, at) => ({
+  const ports = await freePorts(8);
+  members = ['m1', 'm2', 'm3', 'm4'].map((name, at) => ({
     name,
     address: '127.0.0.1',
     clientPort: ports[2 * at]!,
@@ -87,8 +89,8 @@ async function council(): Promise<string[]> {
   return (await membersOf(access)).map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).sort();
 }
 
-test('one member becomes three, one is replaced after it lost its disk, and one leaves', async () => {
-  const [first, second, third] = members as [StoreMember, StoreMember, StoreMember];
+test('one member becomes three, one is replaced after it lost its disk, one moves, and one leaves', async () => {
+  const [first, second, third, spare] = members as [StoreMember, StoreMember, StoreMember, StoreMember];
   await start(first);
   const store = await openStore(storeUrl([first], directory), { clock: systemClock, logger: silentLogger });
   await write(store, put('/a', '1'));
@@ -101,6 +103,20 @@ test('one member becomes three, one is replaced after it lost its disk, and one 
   await kill(second.name);
   await rm(join(directory, second.name), { recursive: true });
   await joinAs(second);
+  expect(await council()).toEqual(['m1', 'm2', 'm3']);
+
+  await kill(third.name);
+  const moved = { ...spare, name: third.name };
+  await start(moved);
+  await eventually('it serves at its new address', async () =>
+    (await probeMembers(access)).some(({ status }) => status?.endpoint === clientEndpoint(moved)),
+  );
+  await expect(addMember(access, { ...third, name: 'm4' }, systemClock)).rejects.toThrow(
+    /address of server m3, which is running/,
+  );
+  await updatePeerUrl(access, moved, systemClock);
+  expect((await membersOf(access)).map(({ peerUrl }) => peerUrl)).toContain(peerUrl(moved));
+  await expect(addMember(access, third, systemClock)).rejects.toThrow(/a server named m3 is running/);
   expect(await council()).toEqual(['m1', 'm2', 'm3']);
 
   await kill(third.name);

@@ -1,8 +1,10 @@
 /** The audit log as files: every line is in one of them, and they stay within their bounds. */
+
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { execa } from 'execa';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type AuditRecord, fileAuditLog } from '../../../../api/server/access/audit.ts';
 import { patience } from '../../../kit/eventually.ts';
 
@@ -76,4 +78,23 @@ test('what an earlier server wrote counts, and stays', async () => {
     () => expect([namesIn(`${file}.1`), namesIn(file)]).toEqual([['earlier'], ['later']]),
     patience,
   );
+});
+
+test.runIf(process.getuid?.() === 0)('the log continues on a new line after the disk was full', async () => {
+  const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
+  await execa('mount', ['-t', 'tmpfs', '-o', 'size=8k', 'tmpfs', disk]);
+  onTestFinished(async () => {
+    await execa('umount', ['--lazy', disk]);
+    rmSync(disk, { recursive: true });
+  });
+  writeFileSync(join(disk, 'ballast'), Buffer.alloc(4096));
+  const errors: Error[] = [];
+  const path = join(disk, 'audit.log');
+  const log = fileAuditLog(path, { maxBytes: 1e6, backups: 1, onError: (error) => errors.push(error) });
+  log.write(record('x'.repeat(5000)));
+  await vi.waitFor(() => expect(errors).toMatchObject([{ code: 'ENOSPC' }]), patience);
+  rmSync(join(disk, 'ballast'));
+  log.write(record('after'));
+  await log.close();
+  expect(JSON.parse(readFileSync(path, 'utf8').split('\n')[1] ?? '')).toMatchObject({ name: 'after' });
 });

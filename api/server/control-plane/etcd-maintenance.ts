@@ -1,0 +1,153 @@
+/**
+ * Defragments etcd, and recovers it from a NOSPACE alarm. Compaction frees pages inside the database file, but only a
+ * defragmentation shrinks the file, which is what the quota limits.
+ *
+ * Invariant: a member does not respond while it is defragmented, so only one is at a time, and only while all are
+ * healthy. A lock in the store ensures this among API servers. During an alarm etcd accepts no writes, the lock
+ * included; there is then no availability left to protect.
+ */
+import { ApiError, hasReason } from '../../meta/api-error.ts';
+import type { Clock } from '../../meta/clock.ts';
+import type { Logger } from '../../meta/logger.ts';
+import { Loop } from '../../meta/loop.ts';
+import { freeBytesIn } from '../../store/etcd-disk.ts';
+import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
+import { type MemberStatus, type ProbedMember, probeMembers } from '../../store/etcd-members.ts';
+import type { Store } from '../../store/store.ts';
+import { registryPrefix } from '../objects/keys.ts';
+
+export interface MaintenanceOptions {
+  store: Store;
+  etcd: EtcdEndpoints;
+  /** Of the member on this machine. A defragmentation writes a copy of the database there. */
+  dataDirectory: string;
+  clock: Clock;
+  logger: Logger;
+  /** A member is defragmented when half of its file, and at least this much, is unused. Default 64 MiB. */
+  minUnusedBytes?: number;
+}
+
+export const defragmentLockKey = `${registryPrefix}defragmenting`;
+const intervalMs = 60_000;
+const defragmentSeconds = 300;
+
+/** The next member to defragment. The leader goes last, because its pause stalls every request. */
+export function decideDefragment(
+  members: readonly ProbedMember[],
+  minUnusedBytes: number,
+): MemberStatus | undefined {
+  if (!members.every(({ status }) => status?.hasLeader)) return undefined;
+  // etcd serves no maintenance calls on a learner.
+  return votersOf(members).find(
+    ({ sizeBytes, usedBytes }) => sizeBytes - usedBytes >= Math.max(usedBytes, minUnusedBytes),
+  );
+}
+
+/** Those that respond, the leader last. */
+function votersOf(members: readonly ProbedMember[]): MemberStatus[] {
+  return members
+    .flatMap(({ status, isLearner }) => (status && !isLearner ? [status] : []))
+    .sort((left, right) => Number(left.isLeader) - Number(right.isLeader));
+}
+
+export class EtcdMaintenance {
+  readonly #options: MaintenanceOptions;
+  readonly #loop: Loop;
+  /** Until something is deleted, compacting and defragmenting again would gain nothing. */
+  #shrunkAtRevision = 0;
+
+  constructor(options: MaintenanceOptions) {
+    const { clock, logger } = options;
+    this.#options = options;
+    const backoff = { baseMs: 10_000, maxMs: intervalMs };
+    const step = (): Promise<void> => this.check();
+    this.#loop = new Loop({ name: 'etcd-maintenance', step, intervalMs, backoff, clock, logger });
+  }
+
+  start(): this {
+    this.#loop.start();
+    return this;
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  /** One turn of the loop. */
+  async check(): Promise<void> {
+    const { etcd } = this.#options;
+    const { alarms } = await etcd.read((client, options) =>
+      client.maintenance.alarm({ action: 'Get' }, options),
+    );
+    const full = alarms.filter(({ alarm }) => alarm === 'Nospace').map(({ memberID }) => memberID);
+    if (full.length > 0) await this.#recover(full);
+    else if (await this.#next()) await this.#defragmentNext();
+  }
+
+  async #next(): Promise<MemberStatus | undefined> {
+    const { etcd, minUnusedBytes = 64 << 20 } = this.#options;
+    return decideDefragment(await probeMembers(etcd), minUnusedBytes);
+  }
+
+  /** After a failure the lock is left to expire: the member may still be busy. */
+  async #defragmentNext(): Promise<void> {
+    const { store } = this.#options;
+    const leaseId = await store.grantLease(defragmentSeconds + 30);
+    const { succeeded } = await store.transact({
+      compares: [{ key: defragmentLockKey, modRevision: 0 }],
+      operations: [{ type: 'put', key: defragmentLockKey, value: Buffer.from('{}'), leaseId }],
+    });
+    // The previous holder of the lock may have defragmented it.
+    const member = succeeded ? await this.#next() : undefined;
+    if (member) await this.#defragment(member);
+    await store.revokeLease(leaseId);
+  }
+
+  /** etcd does not tell its quota. If the data still exceeds it, etcd refuses the next write and raises the alarm again. */
+  async #recover(memberIds: readonly string[]): Promise<void> {
+    const { etcd, store, logger } = this.#options;
+    const { revision } = await store.status();
+    if (revision === this.#shrunkAtRevision) return;
+    // A defragmentation keeps what a compaction has not yet removed.
+    await this.#compactFully();
+    for (const member of votersOf(await probeMembers(etcd))) await this.#defragment(member);
+    for (const memberID of memberIds)
+      await etcd.write((client, options) =>
+        client.maintenance.alarm({ action: 'Deactivate', alarm: 'Nospace', memberID }, options),
+      );
+    this.#shrunkAtRevision = revision;
+    logger.warn({ revision }, 'etcd reached its quota: compacted and defragmented it, and cleared the alarm');
+  }
+
+  async #compactFully(): Promise<void> {
+    const { etcd } = this.#options;
+    const { header } = await etcd.read((client, options) =>
+      client.kv.range({ key: Buffer.from('health'), count_only: true }, options),
+    );
+    try {
+      await etcd.write((client, options) =>
+        client.kv.compact({ revision: header.revision, physical: true }, { ...options, ...this.#deadline() }),
+      );
+    } catch (error) {
+      if (!hasReason(error, 'Expired')) throw error;
+    }
+  }
+
+  async #defragment({ endpoint, sizeBytes, usedBytes }: MemberStatus): Promise<void> {
+    const { etcd, dataDirectory, logger } = this.#options;
+    // Every member holds the same data; only this machine's disk can be examined.
+    if (freeBytesIn(dataDirectory) < usedBytes)
+      throw new ApiError(
+        'InsufficientStorage',
+        `disk full: defragmenting etcd needs ${Math.ceil(usedBytes / 2 ** 20)} MiB free in ${dataDirectory}`,
+      );
+    await etcd.at(endpoint, (member) =>
+      member.write((client, options) => client.maintenance.defragment({ ...options, ...this.#deadline() })),
+    );
+    logger.info({ endpoint, sizeBytes, usedBytes }, 'defragmented an etcd member');
+  }
+
+  #deadline(): { deadline: number } {
+    return { deadline: this.#options.clock.now() + defragmentSeconds * 1000 };
+  }
+}

@@ -1,0 +1,101 @@
+/** The members of an etcd cluster: who they are, how each is doing, and the single calls that change the membership. */
+import type { IMember } from 'etcd3';
+import { hasReason } from '../meta/api-error.ts';
+import type { EtcdEndpoints } from './etcd-endpoints.ts';
+
+export interface KnownMember {
+  id: string;
+  /** Empty until it was started. */
+  name: string;
+  peerUrl: string;
+  /** `host:port` for clients, as the member announced it at its last start. */
+  endpoint?: string;
+  isLearner: boolean;
+}
+
+export interface MemberStatus {
+  id: string;
+  /** Where it responded. */
+  endpoint: string;
+  isLeader: boolean;
+  hasLeader: boolean;
+  raftIndex: number;
+  revision: number;
+  sizeBytes: number;
+  /** The part of `sizeBytes` that a defragmentation would keep. */
+  usedBytes: number;
+}
+
+export interface ProbedMember extends KnownMember {
+  /** Undefined if it does not respond. */
+  status: MemberStatus | undefined;
+}
+
+/** As the member that responds knows them: this needs no quorum. */
+export async function membersOf(store: EtcdEndpoints): Promise<KnownMember[]> {
+  const { members } = await store.read((client, options) => client.cluster.memberList({}, options));
+  return members.map(knownMember);
+}
+
+function knownMember({ ID, name, peerURLs, clientURLs: [url], isLearner }: IMember): KnownMember {
+  const endpoint = url === undefined ? {} : { endpoint: url.replace(/^\w+:\/\//, '') };
+  return { id: ID, name, peerUrl: peerURLs[0] ?? '', ...endpoint, isLearner };
+}
+
+/** Undefined if no member responds there. */
+export function statusAt(store: EtcdEndpoints, endpoint: string): Promise<MemberStatus | undefined> {
+  const ask = async (one: EtcdEndpoints): Promise<MemberStatus> => {
+    const status = await one.read((client, options) => client.maintenance.status(options));
+    const { header, leader, raftIndex, dbSize, dbSizeInUse } = status;
+    return {
+      id: header.member_id,
+      endpoint,
+      isLeader: leader === header.member_id,
+      hasLeader: leader !== '0',
+      raftIndex: Number(raftIndex),
+      revision: Number(header.revision),
+      sizeBytes: Number(dbSize),
+      usedBytes: Number(dbSizeInUse),
+    };
+  };
+  return store.at(endpoint, ask).catch(() => undefined);
+}
+
+/** Members are recognized by their ID, so a machine that has taken over an address is not mistaken for one. */
+export async function probeMembers(store: EtcdEndpoints): Promise<ProbedMember[]> {
+  const members = await membersOf(store);
+  const endpoints = new Set([...store.endpoints, ...members.flatMap(({ endpoint }) => endpoint ?? [])]);
+  const statuses = await Promise.all([...endpoints].map((endpoint) => statusAt(store, endpoint)));
+  return members.map((member) => ({ ...member, status: statuses.find((each) => each?.id === member.id) }));
+}
+
+/** A linearizable read succeeds only with a quorum, and only once the member has caught up with it. */
+export function hasQuorum(store: EtcdEndpoints): Promise<boolean> {
+  return store
+    .read((client, options) => client.kv.range({ key: Buffer.from('health'), count_only: true }, options))
+    .then(
+      () => true,
+      () => false,
+    );
+}
+
+export async function removeById(store: EtcdEndpoints, ID: string): Promise<void> {
+  try {
+    await store.write((client, options) => client.cluster.memberRemove({ ID }, options));
+  } catch (error) {
+    if (!hasReason(error, 'NotFound')) throw error;
+  }
+}
+
+/** Refused while it does not have all data. */
+export async function promoteById(store: EtcdEndpoints, ID: string): Promise<void> {
+  await store.write((client, options) => client.cluster.memberPromote({ ID }, options));
+}
+
+/** The learners to promote, so that the number of voters is odd: two voters tolerate no more failures than one. */
+export function decideVotes(members: readonly KnownMember[]): KnownMember[] {
+  const learners = members.filter(({ isLearner }) => isLearner);
+  const started = learners.filter(({ name }) => name !== '');
+  const votes = members.length - learners.length;
+  return started.slice(0, started.length - ((votes + started.length + 1) % 2));
+}

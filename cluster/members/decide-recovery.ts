@@ -1,0 +1,32 @@
+/** Whether a server may continue as the only etcd member. Pure. Doing so while a quorum is possible would split the cluster. */
+import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+
+export interface Survivor {
+  name: string;
+  isLearner: boolean;
+  hasQuorum: boolean;
+  /** Unknown for a member that was restarted without a quorum: it serves no clients. */
+  raftIndex: number | undefined;
+}
+
+export interface Peer extends Survivor {
+  /** Whether its peer port accepts connections. */
+  isRunning: boolean;
+}
+
+/** The reason to refuse, or undefined. `peers`: all other members. */
+export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string | undefined {
+  const serving = [own, ...peers].find(({ hasQuorum }) => hasQuorum);
+  if (serving)
+    return `etcd on ${serving.name} still has a quorum, so there is nothing to recover. Run 'gantry server' to start this server, or 'gantry remove node/NAME' to remove a lost one`;
+  if (own.isLearner)
+    return `the etcd member of ${own.name} is a learner, which etcd cannot turn into a cluster. Run '${recoverCommand}' on a voting member, or restore a backup onto a new cluster`;
+  const voters = peers.filter(({ isLearner }) => !isLearner);
+  const running = voters.filter(({ isRunning }) => isRunning);
+  const names = running.map(({ name }) => name).join(', ');
+  if (running.length > 0 && running.length + 1 > (voters.length + 1) / 2)
+    return `etcd is running on ${names}, which makes a quorum together with ${own.name}. Run 'gantry server' here instead. If ${names} cannot be repaired, stop etcd there first`;
+  const ahead = running.find(({ raftIndex = 0 }) => raftIndex > (own.raftIndex ?? Number.POSITIVE_INFINITY));
+  if (ahead) return `${ahead.name} has newer data than ${own.name}. Run '${recoverCommand}' there`;
+  return undefined;
+}
