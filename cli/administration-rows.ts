@@ -8,6 +8,19 @@ const providerFlags = [
   { flags: '--ca-data <base64>', description: 'authority of the provider, if it is no public one' },
 ];
 
+const rotationFlags = [
+  {
+    flags: '--timeout <duration>',
+    description: 'how long to wait for the machines in each step',
+    default: '5m',
+  },
+  {
+    flags: '--skip <machine>',
+    description: 'do not wait for the machine of this name or address; may be repeated',
+    repeatable: true,
+  },
+];
+
 export const administrationRows: readonly CommandRow[] = [
   {
     name: 'backup',
@@ -87,6 +100,30 @@ export const administrationRows: readonly CommandRow[] = [
     summary: 'issue a new administrator certificate with the CA of this server or local cluster',
     flags: directoryFlags,
     load: async () => (await import('./commands/certificate.ts')).renewAdmin,
+  },
+  {
+    name: 'certificate rotate-ca',
+    summary: 'replace the cluster CA and the certificates of all machines while tasks keep running',
+    flags: [
+      { flags: '--finish', description: 'the last step: stop trusting the previous CA' },
+      { flags: '--restart', description: 'begin again with another new CA instead of continuing' },
+      ...rotationFlags,
+    ],
+    examples: '  gantry certificate rotate-ca\n  gantry certificate rotate-ca --finish',
+    load: async () => (await import('./commands/certificate.ts')).rotateCa,
+  },
+  {
+    name: 'certificate rotate-sa-key',
+    summary: 'replace the keys that sign service account tokens, and the tokens of running tasks',
+    flags: [
+      {
+        flags: '--grace <duration>',
+        description: 'how long the old keys stay valid after the tokens are replaced',
+        default: '2m',
+      },
+      ...rotationFlags,
+    ],
+    load: async () => (await import('./commands/certificate.ts')).rotateSaKey,
   },
   {
     name: 'kubeconfig',

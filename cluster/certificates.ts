@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readCertificate, renewalMs, validityOf } from '../api/meta/certificates/certificate.ts';
+import { isSignedBy } from '../api/meta/certificates/trust.ts';
 import { systemClock } from '../api/meta/clock.ts';
 import { hostAndPort, parseRanges } from '../api/meta/ip-address.ts';
 import {
@@ -152,8 +153,8 @@ export async function ensureAuthority(pki: string): Promise<KeyPair> {
 }
 
 /**
- * `<base>.request.json` remembers what the certificate was made for, so that a changed address makes a new one. So does its age,
- * and a key that is not its own, as when the machine lost power between the two files.
+ * `<base>.request.json` remembers what the certificate was made for, so that a changed address makes a new one. So do its age,
+ * another CA, and a key that is not its own, as when the machine lost power between the two files.
  */
 export async function ensureKeyPair(
   authority: KeyPair,
@@ -163,7 +164,7 @@ export async function ensureKeyPair(
   const made = await readJson<CertificateRequest>(`${base}.request.json`);
   if (existsSync(`${base}.crt`) && JSON.stringify(made) === JSON.stringify(request)) {
     const known = await readKeyPair(base);
-    if (isGood(known)) return known;
+    if (isGood(known, authority)) return known;
   }
   const pair = await issueCertificate(authority, request);
   await mkdir(dirname(base), { recursive: true, mode: 0o700 });
@@ -172,10 +173,11 @@ export async function ensureKeyPair(
   return pair;
 }
 
-function isGood({ certPem, keyPem }: KeyPair): boolean {
+function isGood({ certPem, keyPem }: KeyPair, authority: KeyPair): boolean {
   const certificate = readCertificate(certPem);
   return (
     systemClock.now() < renewalMs(validityOf(certificate)) &&
+    isSignedBy(certificate, readCertificate(authority.certPem)) &&
     certificate.checkPrivateKey(createPrivateKey(keyPem))
   );
 }

@@ -28,6 +28,8 @@ import { status as clusterStatus } from './status.ts';
 import { up as upCluster } from './up.ts';
 
 export { objectiveNames } from '../scheduler/moves/rebalance.ts';
+export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
+export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
 export { join as joinCluster, leave as leaveCluster, server } from './machines/commands.ts';
 export { moveData } from './members/move.ts';
 export { simLive } from './questions/live-trace.ts';

@@ -1,5 +1,6 @@
 /** The controllers process: all controllers in one, run by whichever candidate holds the Lease `gantry-controllers`. */
 import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { Command } from 'commander';
 import { durationError, durationMs } from '../api/kinds/human-duration.ts';
@@ -115,6 +116,7 @@ async function main(): Promise<void> {
   const loadBalancerPool = poolOfFlag(flags.loadBalancerAddresses);
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
+  const { caFile } = config;
   const client = connect(config);
   const shared = new SharedInformers({ client, logger });
   const election = new LeaderElection({
@@ -125,7 +127,7 @@ async function main(): Promise<void> {
     onStarted: (signal) =>
       runControllers({
         ...{ client: election.fence(client), shared, component, logger, signal, isChosen },
-        certificateAuthority: config.ca?.toString(),
+        certificateAuthority: caFile === undefined ? config.ca : () => readFile(caFile, 'utf8'),
         signing,
         clusterRanges,
         alarms,

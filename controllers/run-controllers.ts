@@ -50,7 +50,7 @@ import { probeController } from './probe/reconcile.ts';
 import { queueController } from './queue/reconcile.ts';
 import { reservationController } from './reservation/reconcile.ts';
 import { rightSizeController } from './right-size/reconcile.ts';
-import { rootCertificatesController } from './root-certificates/root-certificates.ts';
+import { type RootCertificates, rootCertificatesController } from './root-certificates/root-certificates.ts';
 import { serviceAccountController } from './service-account/service-account.ts';
 import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
@@ -133,7 +133,7 @@ export interface RunOptions {
   random?: Random;
   evictionRates?: EvictionRates;
   /** PEM of who signed the API server's certificate, for every namespace to know. */
-  certificateAuthority?: string | undefined;
+  certificateAuthority?: RootCertificates | undefined;
   /** For hosts whose certificates come by themselves. */
   certificates?: CertificateOptions;
   /** Signs certificates that were approved; absent: nobody does here. */

@@ -3,7 +3,6 @@
  * that the machine shuts down: then tasks are stopped in order first.
  */
 import { fileURLToPath } from 'node:url';
-import { Revocations } from '../api/kinds/access/revocations.ts';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
 import { systemClock } from '../api/meta/clock.ts';
@@ -14,7 +13,7 @@ import { connect } from '../client/http-client.ts';
 import { runProcess, terminated } from '../client/process-life.ts';
 import { NodeAgent } from './agent.ts';
 import { allocatable } from './allocatable.ts';
-import { CredentialsWatch } from './credentials/credentials-watch.ts';
+import { credentialLoops } from './credentials/credential-loops.ts';
 import { NodeShutdown } from './eviction/node-shutdown.ts';
 import { Executors } from './executors/executors.ts';
 import { MessageRequests } from './executors/message-requests.ts';
@@ -33,12 +32,7 @@ import { logRotation } from './logs/log-rotation.ts';
 import { logFormat } from './logs/log-source.ts';
 import { nodeInfo, pressure, pressureConditions } from './machine.ts';
 import { removeNodeNetwork } from './network/remove-network.ts';
-import {
-  certificateCondition,
-  refuseOthersCertificate,
-  rotation,
-  ServingCertificate,
-} from './node-certificates.ts';
+import { certificateCondition, refuseOthersCertificate, ServingCertificate } from './node-certificates.ts';
 import { NodeLease, takenError } from './node-lease.ts';
 import { type NodeResources, nodeResources, plainResources } from './node-resources.ts';
 import { type AgentContext, type NodeSetup, setUpNode } from './node-setup.ts';
@@ -115,7 +109,7 @@ type Parts = Awaited<ReturnType<typeof createParts>>;
 
 /** The parts refer to each other by functions, which are called only when all of them are there. */
 async function createParts(base: Omit<AgentContext, 'records'>) {
-  const { flags, config, client, serving, logger } = base;
+  const { flags, config, client, logger } = base;
   const { name: node, logDirectory, shutdownGraceSeconds: graceSeconds } = flags;
   const records = () => agent.records;
   const evict: NodeAgent['evict'] = (...eviction) => agent.evict(...eviction);
@@ -173,18 +167,7 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
     ...{ runtime, images, resources, executors },
     ...{ keptLogs, archive },
   });
-  const credentials = await CredentialsWatch.open({
-    client,
-    directory: flags.rootDirectory,
-    clock: systemClock,
-    logger,
-  });
-  credentials.follow((data) => server.revoke(new Revocations(data)));
-  const renewals = [
-    credentials,
-    serving.follow(server, { clock: systemClock, logger }),
-    ...(flags.rotateCertificates ? rotation(base, systemClock) : []),
-  ];
+  const renewals = await credentialLoops(context, { server, apiAccess: facts.apiAccess, clock: systemClock });
   const loops = [
     volumes,
     cpus,

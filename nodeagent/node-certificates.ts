@@ -7,16 +7,16 @@ import {
   followFiles,
   isEnding,
   readCertificate,
+  rereadMs,
   validityOf,
 } from '../api/meta/certificates/certificate.ts';
 import type { Clock } from '../api/meta/clock.ts';
 import type { NewCondition } from '../api/meta/conditions.ts';
 import type { Logger } from '../api/meta/logger.ts';
 import type { Loop } from '../api/meta/loop.ts';
-import { renewCertificate } from '../client/access/certificate-renewal.ts';
+import type { Renewal } from '../client/access/certificate-renewal.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { nodeCertificates } from '../client/access/requested-certificate.ts';
-import type { Client } from '../client/client.ts';
 
 /** PEM: of the agent as a server. */
 export interface ServingFiles {
@@ -50,7 +50,15 @@ export class ServingCertificate {
       this.files = renewed;
     };
     const read = (): Promise<ServingFiles> => readServingFiles(this.#directory);
-    return followFiles({ name: 'certificate', read, known: this.files, onChange, clock, logger });
+    return followFiles({
+      name: 'certificate',
+      read,
+      known: this.files,
+      onChange,
+      intervalMs: rereadMs,
+      clock,
+      logger,
+    });
   }
 }
 
@@ -102,15 +110,11 @@ export function certificateCondition(
     : { type, status: 'True', reason: 'Valid', message };
 }
 
-interface Rotated {
-  flags: { name: string; address: string; pkiDirectory: string };
-  config: ClusterConfig;
-  client: Client;
-  logger: Logger;
-}
-
-/** Renews both certificates of the node. Throws ApiError BadRequest when they are not in files of their own. */
-export function rotation({ flags, config, client, logger }: Rotated, clock: Clock): Loop[] {
+/** Both certificates of the node, for renewing them. Throws ApiError BadRequest when they are not in files of their own. */
+export function ownCertificates(
+  flags: { name: string; address: string; pkiDirectory: string },
+  config: ClusterConfig,
+): Pick<Renewal, 'files' | 'wanted'>[] {
   const { name, address, pkiDirectory } = flags;
   const own = config.certificateFiles;
   const serving = { certificate: join(pkiDirectory, 'node.crt'), key: join(pkiDirectory, 'node.key') };
@@ -121,7 +125,7 @@ export function rotation({ flags, config, client, logger }: Rotated, clock: Cloc
     );
   const wanted = nodeCertificates(name, address);
   return [
-    renewCertificate({ files: own, wanted: wanted.client, client, clock, logger }),
-    renewCertificate({ files: serving, wanted: wanted.serving, client, clock, logger }),
+    { files: own, wanted: wanted.client },
+    { files: serving, wanted: wanted.serving },
   ];
 }

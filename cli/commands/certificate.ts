@@ -3,7 +3,10 @@ import { ownAuthority } from '../../api/kinds/foreign/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/options.ts';
-import type { CommandFunction } from '../command.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { parseDuration } from '../output/age.ts';
+import { UsageError } from '../output/failure.ts';
+import { untilInterrupted } from './local-cluster.ts';
 
 export const root: CommandFunction<object> = async (context) => {
   const { client } = await context.session();
@@ -21,3 +24,40 @@ export const root: CommandFunction<object> = async (context) => {
 
 export const renewAdmin: CommandFunction<DirectoryFlags> = async (context, _args, flags) =>
   (await context.localCluster()).renewAdmin(flags, context.io);
+
+interface RotationFlags {
+  timeout: string;
+  skip?: string[];
+}
+
+const resumeHint = 'run the same command again to continue';
+
+export const rotateCa: CommandFunction<RotationFlags & { finish?: boolean; restart?: boolean }> = async (
+  context,
+  _args,
+  flags,
+) => {
+  if (flags.finish && flags.restart) throw new UsageError('--finish and --restart exclude each other');
+  const [cluster, rotation] = [await context.localCluster(), await rotationOf(context, flags)];
+  const { clientCertificate } = await context.session();
+  const running = flags.finish
+    ? cluster.finishCaRotation(rotation, clientCertificate)
+    : cluster.rotateCa(rotation, flags);
+  return untilInterrupted(running, context, resumeHint);
+};
+
+export const rotateSaKey: CommandFunction<RotationFlags & { grace: string }> = async (
+  context,
+  _args,
+  flags,
+) => {
+  const graceMs = parseDuration(flags.grace, '--grace');
+  const [cluster, rotation] = [await context.localCluster(), await rotationOf(context, flags)];
+  return untilInterrupted(cluster.rotateTokenKeys(rotation, graceMs), context, resumeHint);
+};
+
+async function rotationOf({ session, clock, io }: CommandContext, { timeout, skip = [] }: RotationFlags) {
+  const timeoutMs = parseDuration(timeout, '--timeout');
+  const { client } = await session();
+  return { client, clock, output: io, timeoutMs, skip };
+}

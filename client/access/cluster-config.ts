@@ -13,6 +13,8 @@ export interface ClusterConfig {
   serversFile?: { path: string; cluster: string };
   /** PEM. Absent: the system's authorities. */
   ca?: string;
+  /** Where `ca` is, if it is in a file: a rotation of the CA replaces it there. */
+  caFile?: string;
   /** Do not verify the server's certificate. */
   insecureSkipTlsVerify?: boolean;
   /** The name the server's certificate must have, when it is not the host of `server`. */

@@ -2,10 +2,12 @@
  * From a cluster's configuration to the options of a request: through which proxy, with which certificates, as whom.
  * Every request is opened with them, streams and those to nodes too.
  */
+import { readFile } from 'node:fs/promises';
 import type { Agent as HttpAgent } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
@@ -24,7 +26,11 @@ export class Connector {
   readonly #config: ClusterConfig;
   readonly #pooling: AgentOptions;
   readonly #credentials: Credentials;
+  readonly #clock: Clock;
   #certificate: string | undefined;
+  /** As last read from `caFile`, and when to read it again, on the monotonic clock. */
+  #ca: string | undefined;
+  #caUntilMs: number;
   /** The connections that this certificate may use. */
   #agent: Promise<HttpAgent>;
   #secureContext: SecureContext;
@@ -34,15 +40,22 @@ export class Connector {
     this.#config = config;
     this.#pooling = pooling;
     this.#credentials = credentialsOf(config, clock);
+    this.#clock = clock;
     this.#certificate = config.clientCertificate;
+    this.#ca = config.ca;
+    this.#caUntilMs = 0;
     this.#secureContext = secureContextOf(config, config);
     this.#agent = agentOf(config, pooling);
   }
 
   /** Throws ApiError Unauthorized when a credential is needed and not to be had. */
   async options(): Promise<ConnectOptions> {
+    const { caFile } = this.#config;
+    const isDue = caFile !== undefined && this.#clock.monotonicMs() >= this.#caUntilMs;
+    const read = isDue ? await this.#readCa(caFile) : undefined;
     const credential = await this.#credentials.current();
-    if (credential.clientCertificate !== this.#certificate) this.#change(credential);
+    const ca = read ?? this.#ca;
+    if (credential.clientCertificate !== this.#certificate || ca !== this.#ca) this.#change(credential, ca);
     const { insecureSkipTlsVerify, tlsServerName } = this.#config;
     const secureContext = this.#secureContext;
     return {
@@ -63,9 +76,17 @@ export class Connector {
     void this.#agent.then((agent) => agent.destroy());
   }
 
+  /** Undefined while the file is missing or empty. */
+  async #readCa(file: string): Promise<string | undefined> {
+    this.#caUntilMs = this.#clock.monotonicMs() + rereadMs;
+    const text = await readFile(file, 'utf8').catch(() => '');
+    return certificatesIn(text).length > 0 ? text : undefined;
+  }
+
   /** What is under way goes on with the certificate it began with. */
-  #change(credential: Credential): void {
-    this.#secureContext = secureContextOf(this.#config, credential);
+  #change(credential: Credential, ca: string | undefined): void {
+    this.#secureContext = secureContextOf({ ca }, credential);
+    this.#ca = ca;
     this.#certificate = credential.clientCertificate;
     const old = this.#agent;
     this.#agent = agentOf(this.#config, this.#pooling);
@@ -76,7 +97,7 @@ export class Connector {
 }
 
 function secureContextOf(
-  { ca }: ClusterConfig,
+  { ca }: { ca?: string | undefined },
   { clientCertificate, clientKey }: Partial<Credential>,
 ): SecureContext {
   try {

@@ -4,8 +4,11 @@ import { ConfigMap } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../client.ts';
 
-export async function readCredentialsRecord(client: Pick<Client, 'get'>): Promise<RecordData> {
-  return (await client.get(ConfigMap, credentialsRecord).catch(undefinedIfNotFound))?.data ?? {};
+export async function readCredentialsRecord(
+  client: Pick<Client, 'get'>,
+  signal?: AbortSignal,
+): Promise<RecordData> {
+  return (await client.get(ConfigMap, credentialsRecord, { signal }).catch(undefinedIfNotFound))?.data ?? {};
 }
 
 /** Sets these entries in one write, and removes those that are null. All others stay. */

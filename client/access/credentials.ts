@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
+import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import { type Login, logIn } from './login-program.ts';
@@ -23,7 +23,6 @@ type Identity = Omit<ClusterConfig, 'server' | 'namespace'>;
 
 /** How long a file is believed: whoever wrote it renews it. */
 const fileAgeMs = 60_000;
-const leastAgeMs = 1_000;
 
 const known = new WeakMap<Identity, Credentials>();
 
@@ -59,8 +58,8 @@ export class Credentials {
 
   /** The server did not take it: the next request comes with a new one, where one can be had. */
   refused(): void {
-    const { login, certificateFiles } = this.#config;
-    if (login || certificateFiles) this.#untilMs = 0;
+    const { login, certificateFiles, tokenFile } = this.#config;
+    if (login || certificateFiles || tokenFile) this.#untilMs = 0;
   }
 
   async #ask(): Promise<Credential> {
@@ -79,17 +78,10 @@ export class Credentials {
     };
     const ageMs =
       given.expiresMs === undefined ? Number.POSITIVE_INFINITY : given.expiresMs - this.#clock.now();
-    const readMs = certificateFiles ? this.#certificateAgeMs(clientCertificate) : fileAgeMs;
+    const readMs = certificateFiles && !login ? rereadMs : fileAgeMs;
     this.#untilMs =
       this.#clock.monotonicMs() + (tokenFile || certificateFiles ? Math.min(ageMs, readMs) : ageMs);
     return this.#known;
-  }
-
-  /** Brief ones are renewed often. */
-  #certificateAgeMs(certificate: string | undefined): number {
-    if (!certificate) return fileAgeMs;
-    const leftMs = validityOf(readCertificate(certificate)).untilMs - this.#clock.now();
-    return Math.min(fileAgeMs, Math.max(leastAgeMs, leftMs / 3));
   }
 
   /** The one in the files; the one known, while these are gone or only one of them is renewed. */
@@ -101,7 +93,7 @@ export class Credentials {
       const [cert, key] = await Promise.all(
         [files.certificate, files.key].map((path) => readFile(path, 'utf8')),
       );
-      createSecureContext({ cert, key });
+      if (cert !== known.clientCertificate || key !== known.clientKey) createSecureContext({ cert, key });
       return { clientCertificate: cert ?? '', clientKey: key ?? '' };
     } catch {
       return known;

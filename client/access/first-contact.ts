@@ -46,7 +46,8 @@ export async function firstContact(server: string, token: JoinToken): Promise<Cl
   return { ...place, ca: await authorityAt({ ...place, ca }), token: `${token.id}.${token.secret}` };
 }
 
-async function authorityAt(config: ClusterConfig): Promise<string> {
+/** PEM of the CAs that the server publishes. */
+export async function authorityAt(config: ClusterConfig): Promise<string> {
   const client = connect(config);
   try {
     const key = { namespace: publicNamespace, name: clusterInfo };

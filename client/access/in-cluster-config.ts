@@ -22,7 +22,8 @@ export async function inClusterConfig({
   try {
     const [ca, namespace] = await Promise.all([read('ca.crt'), read('namespace'), read('token')]);
     const server = `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
-    return { server, ca, namespace: namespace.trim(), tokenFile: join(directory, 'token') };
+    const files = { caFile: join(directory, 'ca.crt'), tokenFile: join(directory, 'token') };
+    return { server, ca, namespace: namespace.trim(), ...files };
   } catch {
     return undefined;
   }

@@ -108,8 +108,10 @@ function serversOf(
 
 async function trustOf(cluster: KubeconfigCluster): Promise<Partial<ClusterConfig>> {
   const ca = await material(cluster['certificate-authority-data'], cluster['certificate-authority']);
+  const caFile = cluster['certificate-authority-data'] ? undefined : cluster['certificate-authority'];
   return {
     ...(ca === undefined ? {} : { ca }),
+    ...(caFile ? { caFile } : {}),
     ...(cluster['insecure-skip-tls-verify'] ? { insecureSkipTlsVerify: true } : {}),
     ...(cluster['tls-server-name'] ? { tlsServerName: cluster['tls-server-name'] } : {}),
     ...(cluster['proxy-url'] ? { proxyUrl: cluster['proxy-url'] } : {}),

@@ -71,10 +71,9 @@ export async function requestCertificate(
   wanted: WantedCertificate,
   { onAsked, timeoutMs = 60_000, clock = systemClock, signal }: RequestOptions = {},
 ): Promise<IssuedCertificate> {
-  const x509 = await loadX509();
-  const keys = await generateKeys();
+  const { keyPem, requestPem } = await createRequest(wanted);
   const { signer, usages, seconds } = wanted;
-  const request = Buffer.from(await signedRequest(x509, keys, wanted)).toString('base64');
+  const request = Buffer.from(requestPem).toString('base64');
   const created = await client.create(
     CertificateSigningRequest,
     {
@@ -92,17 +91,19 @@ export async function requestCertificate(
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
     const asked = await client.get(CertificateSigningRequest, { name: metadata.name }, { signal });
     const certPem = answerOf(asked);
-    if (certPem !== undefined) return { certPem, keyPem: await privateKeyPem(x509, keys) };
+    if (certPem !== undefined) return { certPem, keyPem };
     if (clock.monotonicMs() >= untilMs || signal?.aborted) throw unanswered(asked, timeoutMs);
     await sleep(clock, pauseMs, signal);
   }
 }
 
-async function signedRequest(
-  x509: Awaited<ReturnType<typeof loadX509>>,
-  keys: webcrypto.CryptoKeyPair,
-  { commonName, organizations = [], hosts = [] }: WantedCertificate,
-): Promise<string> {
+/** A new key, and the PKCS #10 request that it signed. */
+export async function createRequest(
+  wanted: WantedCertificate,
+): Promise<{ keyPem: string; requestPem: string }> {
+  const { commonName, organizations = [], hosts = [] } = wanted;
+  const x509 = await loadX509();
+  const keys = await generateKeys();
   const names = hosts.map((host) => ({ type: isIP(host) ? ('ip' as const) : ('dns' as const), value: host }));
   const request = await x509.Pkcs10CertificateRequestGenerator.create(
     {
@@ -113,7 +114,7 @@ async function signedRequest(
     },
     webcrypto,
   );
-  return `${request.toString('pem')}\n`;
+  return { keyPem: await privateKeyPem(x509, keys), requestPem: `${request.toString('pem')}\n` };
 }
 
 /** Undefined while there is none. */

@@ -52,7 +52,8 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
 
 /** The first server makes it. */
 function authorityOf(directory: string, server: ServerRecord): Promise<KeyPair> {
-  return server.hasJoined ? readKeyPair(authorityIn(directory, server)) : ensureAuthority(directory);
+  const base = authorityIn(directory, server);
+  return base === join(directory, 'ca') ? ensureAuthority(directory) : readKeyPair(base);
 }
 
 /** Its own server, and those that whoever uses the file has heard of meanwhile. */

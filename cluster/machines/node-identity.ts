@@ -4,6 +4,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
+import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import {
@@ -61,7 +62,9 @@ export async function ensureServingCertificate(
 
 async function servesUnder(home: MachineHome, address: string): Promise<boolean> {
   const file = join(home.pki, 'node.crt');
-  return existsSync(file) && readCertificate(await readFile(file)).checkIP(address) !== undefined;
+  if (!existsSync(file)) return false;
+  const [chain, ca] = [await readFile(file, 'utf8'), await readFile(join(home.pki, 'ca.crt'), 'utf8')];
+  return readCertificate(chain).checkIP(address) !== undefined && isTrustedBy(chain, ca);
 }
 
 /** Where there is a certificate, there is its key. */

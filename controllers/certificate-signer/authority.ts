@@ -52,7 +52,7 @@ export interface Issue {
 const shortMs = 8 * 3_600_000;
 
 export interface ParsedRequest {
-  request: Pkcs10CertificateRequest;
+  request: Pick<Pkcs10CertificateRequest, 'subjectName' | 'publicKey'>;
   asked: AskedCertificate;
 }
 
@@ -128,6 +128,17 @@ export async function sign(
 export async function issue(parsed: ParsedRequest, files: AuthorityFiles, wish: Issue): Promise<string> {
   const [certificate, key] = [await readFile(files.certificate, 'utf8'), await readFile(files.key, 'utf8')];
   return sign(parsed, { certificate, key }, wish);
+}
+
+/**
+ * A certificate for the name and key of another root CA, with its chain: through it, whoever trusts only `authority` also
+ * trusts what `root` signs. Throws ApiError BadRequest when `authority` may have no CA under it.
+ */
+export async function crossSign(root: string, authority: Authority, nowMs: number): Promise<string> {
+  const x509 = await loadX509();
+  const asked = { commonName: '', organizations: [], names: [] };
+  const request = new x509.X509Certificate(root);
+  return sign({ request, asked }, authority, { usages: ['cert sign'], seconds: 0, nowMs });
 }
 
 function requireDepth(pathLength: number | undefined): void {

@@ -3,14 +3,18 @@
  * charts and scripts expect. Tasks do not depend on it: agents know what is in it (nodeagent/volumes/api-access.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
+import { credentialsRecord } from '../../api/kinds/access/credentials-record.ts';
 import { rootCertificates } from '../../api/kinds/names.ts';
 import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
+/** PEM, or a function that reads it: a rotation of the CA replaces the file. */
+export type RootCertificates = string | (() => Promise<string>);
+
 /** Without a certificate, clients trust those of their machine, and there is nothing to tell. */
-export const rootCertificatesController = (certificate?: string) =>
+export const rootCertificatesController = (certificate?: RootCertificates) =>
   controller(Namespace)
     .options({ name: 'root-certificates', concurrency: 2 })
     .watches(
@@ -18,7 +22,23 @@ export const rootCertificatesController = (certificate?: string) =>
       ({ metadata }) => [metadata.namespace ?? ''],
       ({ object }) => object.metadata.name === rootCertificates,
     )
-    .reconcile((namespace, context) => keepCertificate(namespace, certificate, context));
+    // Each server reports there when it has replaced its ca.crt.
+    .watches(
+      ConfigMap,
+      (_record, { cache }) =>
+        cache(Namespace)
+          .list()
+          .map(({ metadata }) => metadata.name),
+      ({ object: { metadata } }) =>
+        metadata.name === credentialsRecord.name && metadata.namespace === credentialsRecord.namespace,
+    )
+    .reconcile(async (namespace, context) =>
+      keepCertificate(
+        namespace,
+        typeof certificate === 'function' ? await certificate() : certificate,
+        context,
+      ),
+    );
 
 async function keepCertificate(
   { metadata: { name: namespace, deletionTimestamp } }: Namespace,

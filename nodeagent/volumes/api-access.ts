@@ -13,6 +13,7 @@ import {
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../api/meta/clock.ts';
 import type { Client } from '../../client/client.ts';
 import type { Cgroups } from '../cgroup/control-groups.ts';
@@ -56,6 +57,8 @@ export interface TokenWish {
 
 interface Held {
   token: Promise<string>;
+  /** Requests another token with the same terms. */
+  ask: () => Promise<string>;
   renewMs: number;
 }
 
@@ -69,7 +72,7 @@ export interface ApiAccessOptions {
 
 export class ApiAccess {
   /** Of the ConfigMap of that name. */
-  readonly rootCertificates: ReadonlyMap<string, Buffer>;
+  rootCertificates: ReadonlyMap<string, Buffer>;
   readonly variables: Readonly<Record<string, string>>;
   readonly #client: ApiAccessOptions['client'];
   readonly #clock: Clock;
@@ -88,6 +91,27 @@ export class ApiAccess {
     };
   }
 
+  /** Tasks get this ca.crt at the next refresh of their volumes. */
+  trust(certificateAuthority: string): void {
+    this.rootCertificates = new Map([['ca.crt', Buffer.from(certificateAuthority)]]);
+  }
+
+  /**
+   * Replaces every token that is held; tasks get the new ones at the next refresh of their volumes. Throws ApiError when the
+   * server cannot be asked, and keeps the tokens that it has not replaced.
+   */
+  async renewTokens(): Promise<void> {
+    for (const [key, held] of [...this.#held]) {
+      try {
+        held.token = Promise.resolve(await held.ask());
+      } catch (error) {
+        // The task has ended, or its account is gone.
+        if (!hasReason(error, 'NotFound', 'Conflict', 'Forbidden')) throw error;
+        this.#held.delete(key);
+      }
+    }
+  }
+
   /** Throws ApiError when the server gives none, or cannot be asked. */
   token({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, wish: TokenWish): Promise<string> {
     const nowMs = this.#clock.monotonicMs();
@@ -95,8 +119,9 @@ export class ApiAccess {
     const key = JSON.stringify([uid, wish.audience, wish.expirationSeconds]);
     const known = this.#held.get(key);
     if (known) return known.token;
-    const token = this.#ask(task, wish);
-    this.#held.set(key, { token, renewMs: nowMs + wish.expirationSeconds * 800 });
+    const ask = (): Promise<string> => this.#ask(task, wish);
+    const token = ask();
+    this.#held.set(key, { token, ask, renewMs: nowMs + wish.expirationSeconds * 800 });
     token.catch(() => this.#held.delete(key));
     return token;
   }

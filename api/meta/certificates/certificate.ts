@@ -83,19 +83,24 @@ export interface FollowedFiles<T> {
   known: T;
   /** Takes over what is new. When it throws, because not all have been replaced yet, it is asked again. */
   onChange: (contents: T) => void;
+  /** Default: 30 s. */
+  intervalMs?: number;
   clock: Clock;
   logger: Logger;
 }
 
-const intervalMs = 30_000;
+const longestPauseMs = 30_000;
+/** How often a process reads its certificate files. Each phase of a CA rotation waits this long. */
+export const rereadMs = 2000;
 
 /** The caller starts and stops it. */
-export function followFiles<T>({ name, read, known, onChange, clock, logger }: FollowedFiles<T>): Loop {
+export function followFiles<T>(options: FollowedFiles<T>): Loop {
+  const { name, read, known, onChange, intervalMs = longestPauseMs, clock, logger } = options;
   let current = known;
   return new Loop({
     name,
     intervalMs,
-    backoff: { baseMs: 1000, maxMs: intervalMs },
+    backoff: { baseMs: 1000, maxMs: longestPauseMs },
     clock,
     logger,
     step: async () => {

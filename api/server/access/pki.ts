@@ -35,14 +35,14 @@ export interface CertificateRequest {
 const dayMs = 86_400_000;
 const authorityYears = 10;
 
-export async function createCertificateAuthority(): Promise<KeyPair> {
+export async function createCertificateAuthority(commonName = 'gantry-ca'): Promise<KeyPair> {
   const x509 = await loadX509();
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       ...validity(authorityYears * 365),
       serialNumber: serialNumber(),
-      name: [{ CN: ['gantry-ca'] }],
+      name: [{ CN: [commonName] }],
       keys,
       signingAlgorithm,
       extensions: [

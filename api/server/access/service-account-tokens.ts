@@ -4,21 +4,14 @@
  * Invariant: a token opens something only while it is in its time and the account of that uid exists, and so does the
  * task or the Secret it is bound to, if any; whoever deletes the account ends all its tokens.
  */
-import {
-  createHash,
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  sign,
-  verify,
-} from 'node:crypto';
+import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import { names } from '../../kinds/names.ts';
 import type { Clock } from '../../meta/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isJsonObject } from '../schema/json-schema.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
+import { createTokenKey } from './pki.ts';
 
 /** What this API is called in tokens that are for it. */
 export const tokenAudience = 'gantry';
@@ -62,19 +55,47 @@ export interface TokenKeys {
   signing: string;
   /** Public, one after another: of keys that signed before, whose tokens are still good. */
   former?: string;
+  /** The id of the rotation that generated `signing`; absent or 0: none. */
+  rotation?: number;
+}
+
+interface OwnKeys {
+  keys: TokenKeys;
+  privateKey: KeyObject;
+  /** Of the tokens that it signs. */
+  header: string;
+  /** Its public key and the former ones, by the header of the tokens they are good for. */
+  accepted: Map<string, KeyObject>;
+}
+
+function ownKeys(keys: TokenKeys): OwnKeys {
+  const privateKey = createPrivateKey(keys.signing);
+  const own = createPublicKey(privateKey);
+  const all = [own, ...formerKeysOf(keys).map((pem) => createPublicKey(pem))];
+  return {
+    keys,
+    privateKey,
+    header: headerOf(own),
+    accepted: new Map(all.map((key) => [headerOf(key), key])),
+  };
+}
+
+/** PEM. */
+export function publicKeyOf({ signing }: TokenKeys): string {
+  return createPublicKey(signing).export({ type: 'spki', format: 'pem' }).toString();
+}
+
+/** PEM of each. */
+export function formerKeysOf({ former }: TokenKeys): string[] {
+  return former?.match(pemBlock) ?? [];
 }
 
 export class ServiceAccountTokens {
   readonly #cache: WatchCache;
   readonly #clock: Clock;
-  readonly #privateKey: KeyObject;
-  readonly #header: string;
-  /** Public keys, by the header of the tokens they are good for. */
-  readonly #accepted = new Map<string, KeyObject>();
-  /** Those of other servers. */
+  #own: OwnKeys;
+  /** Public keys of other servers, by the header of the tokens they are good for. */
   #others = new Map<string, KeyObject>();
-  /** PEM: by which tokens of this server are known. */
-  readonly publicKey: string;
   /** When the last of the tokens that were issued here ends, milliseconds since the epoch. */
   lastEndMs = 0;
 
@@ -82,15 +103,16 @@ export class ServiceAccountTokens {
   constructor({ cache, clock, keys }: { cache: WatchCache; clock: Clock; keys?: TokenKeys | undefined }) {
     this.#cache = cache;
     this.#clock = clock;
-    this.#privateKey = keys
-      ? createPrivateKey(keys.signing)
-      : generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
-    const own = createPublicKey(this.#privateKey);
-    this.#header = headerOf(own);
-    this.publicKey = own.export({ type: 'spki', format: 'pem' }).toString();
-    const former = keys?.former?.match(pemBlock) ?? [];
-    for (const key of [own, ...former.map((pem) => createPublicKey(pem))])
-      this.#accepted.set(headerOf(key), key);
+    this.#own = ownKeys(keys ?? { signing: createTokenKey() });
+  }
+
+  get keys(): TokenKeys {
+    return this.#own.keys;
+  }
+
+  /** Replaces this server's own keys. */
+  use(keys: TokenKeys): void {
+    this.#own = ownKeys(keys);
   }
 
   /** From now on, tokens of these keys (PEM) are good too, and no others than these and the own. */
@@ -115,9 +137,9 @@ export class ServiceAccountTokens {
         ...(secret ? { secret } : {}),
       },
     };
-    const signed = `${this.#header}.${encoded(claims)}`;
+    const signed = `${this.#own.header}.${encoded(claims)}`;
     const signature = sign('sha256', Buffer.from(signed), {
-      key: this.#privateKey,
+      key: this.#own.privateKey,
       dsaEncoding: 'ieee-p1363',
     });
     const expiresMs = (now + seconds) * 1000;
@@ -147,7 +169,7 @@ export class ServiceAccountTokens {
   }
 
   #keyFor(header: string): KeyObject | undefined {
-    return this.#accepted.get(header) ?? this.#others.get(header);
+    return this.#own.accepted.get(header) ?? this.#others.get(header);
   }
 
   #ownersExist(claims: Record<string, unknown>, { namespace, name, uid }: Account): boolean {

@@ -1,5 +1,5 @@
 /** The static tokens of `--token-file`. The file is read again when it changes, so deleting a line revokes its token. */
-import { followFiles } from '../../meta/certificates/certificate.ts';
+import { followFiles, rereadMs } from '../../meta/certificates/certificate.ts';
 import type { Clock } from '../../meta/clock.ts';
 import type { Logger } from '../../meta/logger.ts';
 import { type Authenticator, createAuthenticator, loadTokenTable, type TokenTable } from './authenticate.ts';
@@ -20,6 +20,7 @@ export async function followTokenFile(
     read,
     known: options.tokens,
     onChange,
+    intervalMs: rereadMs,
     clock,
     logger,
   }).start();

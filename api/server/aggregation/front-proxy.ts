@@ -51,17 +51,29 @@ function readFrontProxy({ data }: AnyObject & { data?: Record<string, string> })
 export async function publishFrontProxy(backend: Backend, clientCa: string): Promise<void> {
   const { ca } = await frontProxyOf(backend);
   const metadata = { name: published, namespace: systemNamespace };
+  const authorities = { 'client-ca-file': clientCa, 'requestheader-client-ca-file': ca };
   await ensureObject(backend, names.ConfigMap, {
     metadata,
     data: {
-      'client-ca-file': clientCa,
+      ...authorities,
       'requestheader-allowed-names': JSON.stringify([client]),
-      'requestheader-client-ca-file': ca,
       'requestheader-extra-headers-prefix': '["X-Remote-Extra-"]',
       'requestheader-group-headers': '["X-Remote-Group"]',
       'requestheader-username-headers': '["X-Remote-User"]',
     },
   });
+  // Either CA may have been replaced since.
+  const { group, version, plural } = names.ConfigMap;
+  const updated = (old: AnyObject): AnyObject => ({
+    ...old,
+    data: { ...(old['data'] as object), ...authorities },
+  });
+  await backend.objects.change(
+    backend.kinds.byPlural(group, version, plural)!.kind,
+    `${systemNamespace}/${published}`,
+    (current) => ({ type: 'put', object: updated(current.parse()) }),
+    { dryRun: false },
+  );
   await ensureObject(backend, names.Role, {
     metadata: { name: `${published}-reader`, namespace: systemNamespace },
     rules: [

@@ -2,10 +2,20 @@
  * Servers that sign service accounts' tokens with keys of their own: each says in the store by which public key its tokens are
  * known, and until when there may be any, and takes those of all others. The private keys never leave their machines.
  *
- * Invariant: a server has one key there. One that comes back with another key has ended all tokens of the former.
+ * In a rotation (api/kinds/access/rotations.ts), each server generates a new key and publishes it beside its former ones.
+ *
+ * Invariant: a server has one entry there. One that comes back with other keys has ended all tokens of the earlier ones.
  */
+import { isDeepStrictEqual } from 'node:util';
+import { entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';
+import { reportKey, stepOf, type TokenKeyRotation, tokenKeyRotation } from '../../kinds/access/rotations.ts';
+import { names } from '../../kinds/names.ts';
 import { Loop } from '../../meta/loop.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue, Watch } from '../../store/store.ts';
+import { createTokenKey } from '../access/pki.ts';
+import { credentialsKey, onCredentialsChange } from '../access/revoked-certificates.ts';
+import { formerKeysOf, publicKeyOf, type TokenKeys } from '../access/service-account-tokens.ts';
 import type { Backend } from '../call.ts';
 import { tokenKeyKey, tokenKeyPrefix } from '../objects/keys.ts';
 import type { ApiServerAddress } from './kubernetes-service.ts';
@@ -14,7 +24,13 @@ interface PublishedKey {
   /** PEM. */
   publicKey: string;
   untilMs: number;
+  /** PEM of its earlier keys, and the rotation that generated `publicKey`. Earlier versions wrote neither. */
+  former?: string[];
+  rotation?: number;
 }
+
+/** Stores a server's keys for its next start. */
+export type SaveTokenKeys = (keys: TokenKeys) => Promise<void>;
 
 const intervalMs = 30_000;
 const hourMs = 3_600_000;
@@ -23,12 +39,17 @@ export class TokenKeyExchange {
   readonly #backend: Backend;
   readonly #key: string;
   readonly #loop: Loop;
+  readonly #reportKey: string;
+  readonly #save: SaveTokenKeys | undefined;
   #watch: Watch | undefined;
+  #unsubscribe: (() => void) | undefined;
 
-  constructor(backend: Backend, { address, port }: ApiServerAddress) {
+  constructor(backend: Backend, { address, port }: ApiServerAddress, save?: SaveTokenKeys) {
     const { clock, logger } = backend;
     this.#backend = backend;
     this.#key = tokenKeyKey(`${address}:${port}`);
+    this.#reportKey = reportKey(tokenKeyRotation, address);
+    this.#save = save;
     const backoff = { baseMs: 100, maxMs: intervalMs };
     this.#loop = new Loop({
       name: 'token-keys',
@@ -41,27 +62,76 @@ export class TokenKeyExchange {
   }
 
   start(): void {
+    this.#unsubscribe = onCredentialsChange(this.#backend.cache, () => this.#loop.wake());
     this.#loop.start();
   }
 
   async stop(): Promise<void> {
+    this.#unsubscribe?.();
     this.#watch?.cancel();
     await this.#loop.stop();
   }
 
   async #settle(): Promise<void> {
-    const { store, tokens, clock } = this.#backend;
+    const { store, tokens, cache, clock } = this.#backend;
     const { items, revision } = await store.list(tokenKeyPrefix);
     this.#follow(revision + 1);
     const nowMs = clock.now();
+    const data = cache.kind(names.ConfigMap).get(credentialsKey)?.fact(dataOf);
+    const rotation = entryIn<TokenKeyRotation>(data, tokenKeyRotation.key);
+    const keys = await this.#rotated(rotation);
+    // The other servers learn of a key before it signs anything.
     await this.#publish(
       items.find(({ key }) => key === this.#key),
-      nowMs,
+      keys,
     );
+    if (keys !== tokens.keys) tokens.use(keys);
     const others = items.filter(({ key }) => key !== this.#key);
-    tokens.accept(others.map(read).flatMap(({ publicKey, untilMs }) => (untilMs > nowMs ? publicKey : [])));
+    const live = others.map(read).filter(({ untilMs }) => untilMs > nowMs);
+    tokens.accept(live.flatMap((published) => acceptedOf(published, rotation?.oldestAccepted ?? 0)));
+    if (rotation && isCurrent(keys, rotation)) await this.#report(data, rotation);
     for (const { key, modRevision } of others.filter((item) => read(item).untilMs <= nowMs))
       await store.transact({ compares: [{ key, modRevision }], operations: [{ type: 'delete', key }] });
+  }
+
+  /** The keys that the rotation asks for, saved; the present ones when they cannot be saved. */
+  async #rotated(rotation: TokenKeyRotation | undefined): Promise<TokenKeys> {
+    const { tokens, logger } = this.#backend;
+    const { keys } = tokens;
+    if (!rotation || isCurrent(keys, rotation)) return keys;
+    const isRetired = (keys.rotation ?? 0) < rotation.oldestAccepted;
+    const next =
+      keys.rotation === rotation.id
+        ? { ...keys, former: '' }
+        : {
+            signing: createTokenKey(),
+            former: isRetired ? '' : publicKeyOf(keys) + (keys.former ?? ''),
+            rotation: rotation.id,
+          };
+    try {
+      await this.#save?.(next);
+      return next;
+    } catch (error) {
+      logger.error({ err: error }, 'the service account key cannot be rotated: --pki-dir must be writable');
+      return keys;
+    }
+  }
+
+  async #report(data: RecordData | undefined, rotation: TokenKeyRotation): Promise<void> {
+    const report = JSON.stringify({ step: stepOf(rotation) });
+    if (data?.[this.#reportKey] === report) return;
+    const { objects, kinds } = this.#backend;
+    const { group, version, plural } = names.ConfigMap;
+    const reported = (record: AnyObject): AnyObject => ({
+      ...record,
+      data: { ...dataOf(record), [this.#reportKey]: report },
+    });
+    await objects.change(
+      kinds.byPlural(group, version, plural)!.kind,
+      credentialsKey,
+      (current) => ({ type: 'put', object: reported(current.parse()) }),
+      { dryRun: false },
+    );
   }
 
   /** The first tokens of a new server are good everywhere at once. */
@@ -76,13 +146,17 @@ export class TokenKeyExchange {
   }
 
   /** For two hours at least, and written anew when one is left: most tokens are good for one. */
-  async #publish(written: KeyValue | undefined, nowMs: number): Promise<void> {
-    const { store, tokens } = this.#backend;
-    const { publicKey, lastEndMs } = tokens;
+  async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
+    const { store, tokens, clock } = this.#backend;
+    const [{ lastEndMs }, nowMs] = [tokens, clock.now()];
+    const [publicKey, former] = [publicKeyOf(keys), formerKeysOf(keys)];
     const known = written && read(written);
-    const knownMs = known?.publicKey === publicKey ? known.untilMs : 0;
-    if (knownMs >= Math.max(lastEndMs, nowMs + hourMs)) return;
-    const own: PublishedKey = { publicKey, untilMs: Math.max(lastEndMs, knownMs, nowMs + 2 * hourMs) };
+    const isSame = known?.publicKey === publicKey && isDeepStrictEqual(known.former ?? [], former);
+    const hasTokens = known && [publicKey, ...former].some((pem) => pem.trim() === known.publicKey.trim());
+    const knownMs = hasTokens ? known.untilMs : 0;
+    if (isSame && knownMs >= Math.max(lastEndMs, nowMs + hourMs)) return;
+    const untilMs = Math.max(lastEndMs, knownMs, nowMs + 2 * hourMs);
+    const own: PublishedKey = { publicKey, untilMs, former, rotation: keys.rotation ?? 0 };
     const value = Buffer.from(JSON.stringify(own));
     await store.transact({ compares: [], operations: [{ type: 'put', key: this.#key, value }] });
   }
@@ -90,4 +164,21 @@ export class TokenKeyExchange {
 
 function read({ value }: KeyValue): PublishedKey {
   return JSON.parse(value.toString()) as PublishedKey;
+}
+
+function dataOf({ data }: AnyObject): RecordData | undefined {
+  return data as RecordData | undefined;
+}
+
+/** Whether the rotation asks nothing more of a server with these keys. */
+function isCurrent({ rotation: own, former }: TokenKeys, { id, oldestAccepted }: TokenKeyRotation): boolean {
+  return own === id && (!former || oldestAccepted < id);
+}
+
+function acceptedOf(
+  { publicKey, former = [], rotation = 0 }: PublishedKey,
+  oldestAccepted: number,
+): string[] {
+  if (rotation < oldestAccepted) return [];
+  return rotation > oldestAccepted ? [publicKey, ...former] : [publicKey];
 }

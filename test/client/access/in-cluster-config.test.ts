@@ -20,6 +20,7 @@ test('a task finds its cluster by what its node gives it; anything else is no ta
   expect(await inClusterConfig({ env, directory })).toEqual({
     server: 'https://[fd00::1]:7443',
     ca: 'CA',
+    caFile: join(directory, 'ca.crt'),
     namespace: 'team-a',
     tokenFile: join(directory, 'token'),
   });

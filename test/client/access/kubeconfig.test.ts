@@ -96,6 +96,7 @@ current-context: x
     expect(await loadClusterConfig([path])).toEqual({
       server: 'https://h',
       ca: 'CA FROM FILE',
+      caFile: join(directory, 'ca.crt'),
       tokenFile: join(directory, 'token'),
       namespace: 'default',
       context: 'x',

@@ -1,0 +1,30 @@
+/** `sa.key` and `sa.pub` in `--pki-dir`: the key that signs service account tokens, and the public keys of earlier ones. */
+import { existsSync } from 'node:fs';
+import { rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readPki } from './server-files.ts';
+import type { TokenKeys } from './service-account-tokens.ts';
+
+/** A line before the PEM, so that the key and its rotation are replaced together. */
+const rotationLine = /^# rotation (\d+)$/m;
+
+/** Throws ApiError BadRequest naming the file that cannot be read. */
+export async function readTokenKeys(directory: string): Promise<TokenKeys> {
+  const signing = await readPki(directory, 'sa.key');
+  const former = existsSync(join(directory, 'sa.pub')) ? await readPki(directory, 'sa.pub') : '';
+  return { signing, former, rotation: Number(rotationLine.exec(signing)?.[1] ?? 0) };
+}
+
+/** sa.pub first: a server that is killed in between still accepts all tokens. */
+export async function writeTokenKeys(
+  directory: string,
+  { signing, former, rotation = 0 }: TokenKeys,
+): Promise<void> {
+  const replace = async (name: string, text: string): Promise<void> => {
+    const file = join(directory, name);
+    await writeFile(`${file}.tmp`, text, { mode: 0o600, flush: true });
+    await rename(`${file}.tmp`, file);
+  };
+  await (former ? replace('sa.pub', former) : rm(join(directory, 'sa.pub'), { force: true }));
+  await replace('sa.key', `# rotation ${rotation}\n${signing.replace(rotationLine, '').trimStart()}`);
+}

@@ -1,0 +1,165 @@
+/**
+ * `gantry certificate rotate-ca`: replaces the cluster CA while the cluster runs (docs/design/0055). The phase is in the
+ * credentials record, so the command continues where an interrupted one stopped.
+ *
+ * Invariant: the key of the new root exists only in this process, which signs an intermediate CA for every server with it before
+ * any machine trusts it. A rotation can be restarted in any phase: machines trust all roots until the phase Finish.
+ */
+import { bootstrapSecretType } from '../../api/kinds/access/bootstrap-secret.ts';
+import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import { entryIn } from '../../api/kinds/access/credentials-record.ts';
+import {
+  type CaPhase,
+  type CaRotation,
+  hasReached,
+  caRotation as names,
+  reportKey,
+  type ServerReport,
+} from '../../api/kinds/access/rotations.ts';
+import { systemNamespace } from '../../api/kinds/names.ts';
+import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
+import { createCertificateAuthority } from '../../api/server/access/pki.ts';
+import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
+import { parseRequest, sign } from '../../controllers/certificate-signer/authority.ts';
+import { Steps } from '../steps.ts';
+import {
+  awaitReports,
+  checkMachines,
+  type Machine,
+  machinesOf,
+  nextRotationId,
+  type Reporters,
+  type RotationContext,
+  withoutReports,
+} from './rotation-progress.ts';
+import { patchTokenSecrets } from './token-secrets.ts';
+
+const command = 'gantry certificate rotate-ca';
+const isServer = (machine: Machine): boolean => machine.isServer;
+/** On a server, the supervisor also replaces the files of the node. */
+const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
+
+const reportersOf = (phase: CaPhase): Reporters =>
+  phase === 'Prepare' || phase === 'ReissueServers' ? { server: isServer } : everyMachine;
+
+/** All phases but the last: afterwards every machine has certificates of the new CA, and both CAs are trusted. */
+export async function rotateCa(context: RotationContext, { restart = false }): Promise<number> {
+  const { client, clock, output } = context;
+  await checkCluster(context);
+  const known = entryIn<CaRotation>(await readCredentialsRecord(client), names.key);
+  if (known?.phase === 'Finish' && !restart)
+    throw new ApiError(
+      'Conflict',
+      `the previous CA is being removed; complete that with '${command} --finish'`,
+    );
+  const steps = new Steps(4, output, clock);
+  let rotation = await steps.run('new CA', async (note) => {
+    if (restart || !known?.root || (await serverLeftOut(context, known))) return prepare(context, known);
+    note('continuing the rotation that is under way');
+    return known;
+  });
+  for (const [phase, title] of [
+    ['Trust', 'machines trust both CAs'],
+    ['ReissueServers', 'servers get new certificates'],
+    ['ReissueNodes', 'nodes get new certificates'],
+  ] as const)
+    await steps.run(title, async () => {
+      if (rotation.phase === phase || !hasReached(rotation, phase))
+        rotation = await enter(context, { ...rotation, phase });
+    });
+  output.out(`the machines use the new CA after ${steps.elapsedSeconds} s; the previous CA is still trusted
+
+Next, replace the credentials of people and programs outside the cluster:
+  - administrators: copy admin.kubeconfig from a server (the servers' own kubeconfigs are updated)
+  - other users: gantry kubeconfig USER
+Then remove the previous CA:
+
+  ${command} --finish
+`);
+  return 0;
+}
+
+/** The last phase. `ownCertificate`: PEM of what this command authenticates with, unless that is a token. */
+export async function finishCaRotation(context: RotationContext, ownCertificate?: string): Promise<number> {
+  const { client, clock, output } = context;
+  await checkCluster(context);
+  const rotation = entryIn<CaRotation>(await readCredentialsRecord(client), names.key);
+  if (!rotation?.root || !hasReached(rotation, 'ReissueNodes'))
+    throw new ApiError(
+      'Conflict',
+      `the machines have no certificates of a new CA yet; run '${command}' first`,
+    );
+  const { root } = rotation;
+  if (ownCertificate !== undefined && !isTrustedBy(ownCertificate, root))
+    throw new ApiError(
+      'Conflict',
+      'this kubeconfig has a certificate of the previous CA and would be locked out; use admin.kubeconfig of a server',
+    );
+  const steps = new Steps(3, output, clock);
+  await steps.run('machines use the new CA', async () => {
+    if (rotation.phase !== 'Finish') await enter(context, rotation);
+  });
+  await steps.run('join tokens and token Secrets', async (note) => {
+    await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
+    note(`deleted ${await deleteJoinTokens(context)} join tokens, which pin the previous CA`);
+  });
+  await steps.run('machines drop the previous CA', () => enter(context, { ...rotation, phase: 'Finish' }));
+  const data = await readCredentialsRecord(client);
+  await writeCredentialsRecord(client, { ...withoutReports(data, names), [names.key]: null });
+  output.out(
+    `the CA is rotated after ${steps.elapsedSeconds} s; certificates of the previous CA are refused\n`,
+  );
+  for (const name of context.skip)
+    output.err(
+      `Warning: ${name} was skipped and may still trust the previous CA. A node joins again with a new token; a server must leave first.\n`,
+    );
+  return 0;
+}
+
+async function checkCluster(context: RotationContext): Promise<void> {
+  const at = { namespace: publicNamespace, name: clusterInfo };
+  const info = await context.client.get(ConfigMap, at).catch(undefinedIfNotFound);
+  if (info?.data?.['cluster'] === undefined)
+    throw new ApiError(
+      'Conflict',
+      "only a cluster that 'gantry server' set up can rotate its CA; a local cluster gets a new CA with 'gantry down' and 'gantry up'",
+    );
+  await checkMachines(context);
+}
+
+async function enter(context: RotationContext, rotation: CaRotation): Promise<CaRotation> {
+  await writeCredentialsRecord(context.client, { [names.key]: rotation });
+  await awaitReports(context, { names, rotation }, reportersOf(rotation.phase));
+  return rotation;
+}
+
+/** One that joined or returned after the root key was discarded. */
+async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
+  return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);
+}
+
+/** Begins a rotation. Gives its phase Trust, which is not written yet. */
+async function prepare(context: RotationContext, previous: CaRotation | undefined): Promise<CaRotation> {
+  const { clock } = context;
+  const { id } = await enter(context, { id: nextRotationId(clock, previous), phase: 'Prepare' });
+  const data = await readCredentialsRecord(context.client);
+  const { certPem: certificate, keyPem: key } = await createCertificateAuthority(`gantry-root-${id}`);
+  const authorities: Record<string, string> = {};
+  for (const { address } of (await machinesOf(context)).filter(isServer)) {
+    const { request } = entryIn<ServerReport>(data, reportKey(names, address)) ?? {};
+    if (request === undefined) continue;
+    const parsed = await parseRequest(Buffer.from(request).toString('base64'));
+    const issue = { usages: ['cert sign'], seconds: 0, nowMs: clock.now() };
+    authorities[address] = await sign(parsed, { certificate, key }, issue);
+  }
+  return { id, phase: 'Trust', root: `${certificate.trimEnd()}\n`, authorities };
+}
+
+async function deleteJoinTokens({ client }: RotationContext): Promise<number> {
+  const query = { namespace: systemNamespace, fieldSelector: `type=${bootstrapSecretType}` };
+  const { items } = await client.list(Secret, query);
+  for (const { metadata } of items) await client.delete(Secret, metadata).catch(undefinedIfNotFound);
+  return items.length;
+}

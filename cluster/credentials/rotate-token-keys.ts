@@ -1,0 +1,54 @@
+/**
+ * `gantry certificate rotate-sa-key`: replaces the keys that sign service account tokens. The phase is in the credentials record,
+ * so the command continues where an interrupted one stopped.
+ */
+import { entryIn } from '../../api/kinds/access/credentials-record.ts';
+import { tokenKeyRotation as names, type TokenKeyRotation } from '../../api/kinds/access/rotations.ts';
+import { sleep } from '../../api/meta/clock.ts';
+import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
+import { Steps } from '../steps.ts';
+import {
+  awaitReports,
+  checkMachines,
+  nextRotationId,
+  type Reporters,
+  type RotationContext,
+  withoutReports,
+} from './rotation-progress.ts';
+import { patchTokenSecrets } from './token-secrets.ts';
+
+/** A server that is down generates its key when it returns. */
+const servers: Reporters = { server: ({ isServing }) => isServing };
+const nodes: Reporters = { node: ({ node }) => node !== undefined };
+
+/** `graceMs`: how long programs have to read their new token. */
+export async function rotateTokenKeys(context: RotationContext, graceMs: number): Promise<number> {
+  const { client, clock, output } = context;
+  await checkMachines(context);
+  const data = await readCredentialsRecord(client);
+  const known = entryIn<TokenKeyRotation>(data, names.key);
+  const isResumed = known !== undefined && known.phase !== 'Retire';
+  const id = isResumed ? known.id : nextRotationId(clock, known);
+  const enter = async (phase: TokenKeyRotation['phase'], reporters: Reporters): Promise<void> => {
+    const rotation = { id, phase, oldestAccepted: phase === 'Retire' ? id : (known?.oldestAccepted ?? 0) };
+    await writeCredentialsRecord(client, { [names.key]: rotation });
+    await awaitReports(context, { names, rotation }, reporters);
+  };
+  if (isResumed) output.out('continuing the rotation that was interrupted\n');
+  else await writeCredentialsRecord(client, withoutReports(data, names));
+  const steps = new Steps(4, output, clock);
+  await steps.run('servers sign with new keys', async () => {
+    if (known?.phase !== 'Reissue') await enter('Sign', servers);
+  });
+  const secrets = await steps.run('tasks and Secrets get new tokens', async () => {
+    await enter('Reissue', nodes);
+    return patchTokenSecrets(context, { token: null });
+  });
+  for (const secret of secrets) output.out(`Secret ${secret} has a new token; copy it to where it is used\n`);
+  await steps.run('programs read their tokens', () => sleep(clock, graceMs));
+  await steps.run('servers retire the old keys', () => enter('Retire', servers));
+  output.out(
+    `the service account keys are rotated after ${steps.elapsedSeconds} s; older tokens are refused\n`,
+  );
+  return 0;
+}

@@ -1,0 +1,157 @@
+/** What both rotation commands need: the machines of the cluster, and waiting until all of them have reported a step. */
+import { entryIn, type RecordData } from '../../api/kinds/access/credentials-record.ts';
+import {
+  type Rotation,
+  type RotationNames,
+  reportKey,
+  type ServerReport,
+  stepOf,
+} from '../../api/kinds/access/rotations.ts';
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { Endpoints, Node } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { readCredentialsRecord } from '../../client/access/credentials-record.ts';
+import type { Client } from '../../client/client.ts';
+import { storeDirectory } from '../machines/store-directory.ts';
+import type { Output } from '../options.ts';
+
+export interface RotationContext {
+  client: Client;
+  clock: Clock;
+  output: Output;
+  /** How long each step may take. */
+  timeoutMs: number;
+  /** Names or addresses of machines that the command does not wait for. */
+  skip: readonly string[];
+}
+
+export interface Machine {
+  /** Its address, for a server whose name is not known. */
+  name: string;
+  address: string;
+  isServer: boolean;
+  /** Whether an API server runs there. */
+  isServing: boolean;
+  node?: Node;
+}
+
+/** Whose reports a step needs. */
+export interface Reporters {
+  server?: (machine: Machine) => boolean;
+  node?: (machine: Machine) => boolean;
+}
+
+const pollMs = 250;
+/** Listing the nodes of a large cluster is expensive. */
+const pollMsPerMachine = 2;
+const tellAfterMs = 15_000;
+const mostNamed = 10;
+
+/** Servers that are down are known by their etcd member. Simulated nodes have no agent and are left out. */
+async function allMachines(client: Client): Promise<Machine[]> {
+  const [{ items }, endpoints, members] = await Promise.all([
+    client.list(Node),
+    client.get(Endpoints, { namespace: defaultNamespace, name: 'kubernetes' }).catch(undefinedIfNotFound),
+    storeDirectory(client).then(
+      (directory) => directory.members,
+      (error: unknown) => (hasReason(error, 'Conflict') ? [] : Promise.reject(error)),
+    ),
+  ]);
+  const serving = (endpoints?.subsets ?? []).flatMap(({ addresses = [] }) => addresses.map(({ ip }) => ip));
+  const servers = new Map([
+    ...serving.map((address) => [address, address] as const),
+    ...members.map(({ name, address }) => [address, name] as const),
+  ]);
+  const roles = (address: string) => ({
+    isServer: servers.has(address),
+    isServing: serving.includes(address),
+  });
+  const nodes = items
+    .filter(({ status }) => status.daemonEndpoints !== undefined)
+    .map((node): Machine => {
+      const address = node.status.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? '';
+      return { name: node.metadata.name, address, node, ...roles(address) };
+    });
+  const others = [...servers].filter(([address]) => !nodes.some((node) => node.address === address));
+  return [...nodes, ...others.map(([address, name]) => ({ name, address, ...roles(address) }))];
+}
+
+/** All but the skipped ones. */
+export async function machinesOf({ client, skip }: RotationContext): Promise<Machine[]> {
+  return (await allMachines(client)).filter(
+    ({ name, address }) => !skip.includes(name) && !skip.includes(address),
+  );
+}
+
+/** Throws ApiError BadRequest for a `--skip` that names no machine, Conflict when no server would take part. */
+export async function checkMachines(context: RotationContext): Promise<void> {
+  const all = await allMachines(context.client);
+  const unknown = context.skip.find(
+    (word) => !all.some(({ name, address }) => word === name || word === address),
+  );
+  if (unknown !== undefined)
+    throw new ApiError('BadRequest', `--skip ${unknown}: the cluster has no machine of that name or address`);
+  if (!(await machinesOf(context)).some(({ isServing }) => isServing))
+    throw new ApiError(
+      'Conflict',
+      'no API server can take part: each needs --advertise-address, and at least one must not be skipped',
+    );
+}
+
+export function nextRotationId(clock: Clock, previous: Rotation<string> | undefined): number {
+  return Math.max(Math.floor(clock.now() / 1000), (previous?.id ?? 0) + 1);
+}
+
+/** For `writeCredentialsRecord`: removes the reports of servers. */
+export function withoutReports(data: RecordData, { reportPrefix }: RotationNames): Record<string, null> {
+  return Object.fromEntries(
+    Object.keys(data).flatMap((key) => (key.startsWith(reportPrefix) ? [[key, null]] : [])),
+  );
+}
+
+/** Gives the record with all reports. Throws ApiError Timeout, which names the machines, or Conflict. */
+export async function awaitReports(
+  context: RotationContext,
+  { names, rotation }: { names: RotationNames; rotation: Rotation<string> },
+  reporters: Reporters,
+): Promise<RecordData> {
+  const { client, clock, output, timeoutMs } = context;
+  const step = stepOf(rotation);
+  const startMs = clock.monotonicMs();
+  let toldMs = startMs;
+  for (;;) {
+    const [data, machines] = await Promise.all([readCredentialsRecord(client), machinesOf(context)]);
+    const current = entryIn<Rotation<string>>(data, names.key);
+    if (!current || stepOf(current) !== step)
+      throw new ApiError('Conflict', 'another command has changed the rotation; let that one finish');
+    const behind = machines.filter(
+      (machine) =>
+        (reporters.server?.(machine) &&
+          entryIn<ServerReport>(data, reportKey(names, machine.address))?.step !== step) ||
+        (reporters.node?.(machine) && machine.node?.metadata.annotations?.[names.nodeAnnotation] !== step),
+    );
+    if (behind.length === 0) return data;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - startMs >= timeoutMs)
+      throw new ApiError(
+        'Timeout',
+        `${describe(behind)} did not complete the phase ${rotation.phase} within ${timeoutMs / 1000} s. Check that each runs this version of Gantry, and read its logs. Run the command again to continue, with --skip NAME to leave a machine out`,
+      );
+    if (nowMs - toldMs >= tellAfterMs) {
+      output.err(`waiting for ${describe(behind)}\n`);
+      toldMs = nowMs;
+    }
+    await sleep(clock, pollMs + pollMsPerMachine * machines.length);
+  }
+}
+
+function describe(machines: readonly Machine[]): string {
+  const named = machines.slice(0, mostNamed).map(({ name, isServer, isServing, node }) => {
+    if (isServer) return `server ${name}${isServing ? '' : ' (down)'}`;
+    return `node ${name}${isConditionTrue(node?.status.conditions, 'Ready') ? '' : ' (not ready)'}`;
+  });
+  const more = machines.length - named.length;
+  return named.join(', ') + (more > 0 ? ` and ${more} more` : '');
+}

@@ -1,0 +1,190 @@
+/**
+ * A server's part in a rotation of the cluster CA (api/kinds/access/rotations.ts), done by its supervisor. Every step compares
+ * the files with what the phase asks for, so it can be interrupted anywhere and repeated.
+ */
+import { createPrivateKey } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { entryIn } from '../../api/kinds/access/credentials-record.ts';
+import {
+  type CaRotation,
+  caRotation,
+  hasReached,
+  reportKey,
+  type ServerReport,
+  stepOf,
+} from '../../api/kinds/access/rotations.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { readCertificate } from '../../api/meta/certificates/certificate.ts';
+import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
+import { type Clock, sleep } from '../../api/meta/clock.ts';
+import type { Logger } from '../../api/meta/logger.ts';
+import { Loop } from '../../api/meta/loop.ts';
+import { issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
+import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
+import { replaceIdentity } from '../../client/access/identity-files.ts';
+import { createRequest, serverAuthority } from '../../client/access/requested-certificate.ts';
+import { replaceFile } from '../../client/access/shared-file.ts';
+import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
+import type { Client } from '../../client/client.ts';
+import { connect, type HttpClient } from '../../client/http-client.ts';
+import { crossSign } from '../../controllers/certificate-signer/authority.ts';
+import { readKeyPair } from '../certificates.ts';
+import { ensureOwnCertificates } from '../machines/machine-certificates.ts';
+import {
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+  type ServerRecord,
+} from '../machines/machine-home.ts';
+import { authorityIn } from '../machines/machine-parts.ts';
+import { writeIdentity } from '../machines/node-identity.ts';
+import { refreshCopies } from './renew-admin.ts';
+
+export interface ServerFollower {
+  home: MachineHome;
+  /** Has the supervisor compute the command lines again: they name the files that the controllers sign with. */
+  reload: () => Promise<void>;
+  clock: Clock;
+  logger: Logger;
+}
+
+type Server = MachineRecord & { server: ServerRecord };
+
+const idleMs = 2000;
+const busyMs = 500;
+
+/** Does nothing on a machine that is not a server. The caller starts and stops it. */
+export function followCaRotation(follower: ServerFollower): { start(): void; stop(): Promise<void> } {
+  const { home, clock, logger } = follower;
+  let own: { client: HttpClient; files: string } | undefined;
+  const disconnect = (): void => {
+    own?.client.close();
+    own = undefined;
+  };
+  const step = async (signal: AbortSignal): Promise<number> => {
+    const machine = await readMachine(home);
+    if (!machine?.server) return idleMs;
+    const authority = await readKeyPair(authorityIn(home.pki, machine.server));
+    const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
+    const files = `${machine.server.port}${authority.certPem}${ca}`;
+    if (own?.files !== files) disconnect();
+    own ??= { files, client: await supervisorClient(machine.server, authority, ca) };
+    try {
+      return (await followOnce(follower, machine as Server, { client: own.client, signal }))
+        ? busyMs
+        : idleMs;
+    } catch (error) {
+      if (hasReason(error, 'Unauthorized')) disconnect();
+      // The API server is starting, or its own log says why it is down.
+      if (hasReason(error, 'ServiceUnavailable')) return idleMs;
+      throw error;
+    }
+  };
+  const loop = new Loop({ name: caRotation.key, step, intervalMs: idleMs, clock, logger });
+  return { start: () => void loop.start(), stop: () => loop.stop().then(disconnect) };
+}
+
+/** With a certificate that is only in memory: admin.kubeconfig may be revoked. */
+async function supervisorClient({ port }: ServerRecord, authority: KeyPair, ca: string): Promise<HttpClient> {
+  const { certPem: clientCertificate, keyPem: clientKey } = await issueCertificate(authority, {
+    commonName: 'system:gantry-supervisor',
+    organizations: ['system:masters'],
+    usage: 'client',
+    days: 5 * 365,
+  });
+  const server = `https://127.0.0.1:${port}`;
+  return connect({ server, ca, clientCertificate, clientKey, namespace: 'default' });
+}
+
+/** Does what the current phase asks for, unless the server has reported it. Returns whether there is a rotation. */
+export async function followOnce(
+  follower: ServerFollower,
+  machine: Server,
+  { client, signal }: { client: Client; signal: AbortSignal },
+): Promise<boolean> {
+  const { home, clock, logger } = follower;
+  const data = await readCredentialsRecord(client, signal);
+  const rotation = entryIn<CaRotation>(data, caRotation.key);
+  if (!rotation) return false;
+  const key = reportKey(caRotation, machine.address);
+  const report: ServerReport = { step: stepOf(rotation) };
+  if (entryIn<ServerReport>(data, key)?.step === report.step) return true;
+  if (rotation.root === undefined) report.request = await prepare(home, machine, rotation);
+  else {
+    await replaceFiles(follower, machine, { ...rotation, root: rotation.root });
+    // This phase changes nothing on a server.
+    if (rotation.phase !== 'ReissueNodes') await sleep(clock, settleMs, signal);
+  }
+  if (signal.aborted) return true;
+  await writeCredentialsRecord(client, { [key]: report });
+  logger.info({ phase: rotation.phase }, 'completed a phase of the CA rotation');
+  return true;
+}
+
+const nextKeyIn = ({ pki }: MachineHome): string => join(pki, 'next-authority.key');
+
+async function prepare(home: MachineHome, { name }: Server, { id }: CaRotation): Promise<string> {
+  // The chain has the previous intermediate CA too, and verifiers look issuers up by name.
+  const { keyPem, requestPem } = await createRequest(serverAuthority(`${name}-${id}`));
+  await replaceFile(nextKeyIn(home), keyPem, 0o600);
+  return requestPem;
+}
+
+async function replaceFiles(
+  follower: ServerFollower,
+  machine: Server,
+  rotation: CaRotation & { root: string },
+): Promise<void> {
+  const { home } = follower;
+  const caFile = join(home.pki, 'ca.crt');
+  await addRoot(caFile, rotation.root);
+  if (hasReached(rotation, 'ReissueServers')) {
+    await switchAuthority(follower, machine, rotation);
+    await rm(nextKeyIn(home), { force: true });
+    await follower.reload();
+  }
+  await ensureOwnCertificates(home, machine);
+  if (rotation.phase === 'Finish') {
+    await trustOnly(caFile, rotation.root);
+    await rm(join(home.pki, 'ca.key'), { force: true });
+    // admin.kubeconfig has a copy of ca.crt.
+    await ensureOwnCertificates(home, machine);
+  }
+  await refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs).catch((error: unknown) =>
+    follower.logger.warn({ err: error }, "a user's kubeconfig could not be updated; copy admin.kubeconfig"),
+  );
+}
+
+async function switchAuthority(
+  { home, clock, logger }: ServerFollower,
+  { server, address }: Server,
+  { root, authorities = {} }: CaRotation & { root: string },
+): Promise<void> {
+  const current = await readKeyPair(authorityIn(home.pki, server));
+  if (isTrustedBy(current.certPem, root)) return;
+  const issued = authorities[address];
+  const keyPem = await readFile(nextKeyIn(home), 'utf8').catch(() => undefined);
+  if (!issued || !keyPem || !readCertificate(issued).checkPrivateKey(createPrivateKey(keyPem)))
+    throw new ApiError(
+      'Conflict',
+      "this server has no intermediate CA under the new root; run 'gantry certificate rotate-ca --restart'",
+    );
+  // Programs that read ca.crt only at their start verify the new certificates through this link to the previous root.
+  const link = await crossSign(
+    root,
+    { certificate: current.certPem, key: current.keyPem },
+    clock.now(),
+  ).catch((error: unknown) => {
+    if (!hasReason(error, 'BadRequest')) throw error;
+    logger.warn({ err: error }, 'the previous CA cannot cross-sign the new one');
+    return '';
+  });
+  const next = { certPem: issued + link, keyPem };
+  const base = join(home.pki, 'authority');
+  if (existsSync(`${base}.crt`))
+    await replaceIdentity({ certificate: `${base}.crt`, key: `${base}.key` }, next);
+  else await writeIdentity(home.pki, 'authority', next);
+}

@@ -1,0 +1,37 @@
+/** The Secrets of type `kubernetes.io/service-account-token` that this cluster filled in: rotations update them. */
+import { Secret } from '../../api/kinds/resources.ts';
+import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { RotationContext } from './rotation-progress.ts';
+
+/** `data` is a merge patch; without a token, the API server issues a new one. Gives `namespace/name` of those changed. */
+export async function patchTokenSecrets(
+  { client, output }: RotationContext,
+  data: Readonly<Record<string, string | null>>,
+): Promise<string[]> {
+  const { items } = await client.list(Secret, { fieldSelector: 'type=kubernetes.io/service-account-token' });
+  const changed: string[] = [];
+  for (const secret of items.filter(hasOwnToken)) {
+    try {
+      await client.patch(Secret, secret.metadata, { type: 'merge', body: { data } });
+      changed.push(keyOf(secret));
+    } catch (error) {
+      if (!hasReason(error, 'NotFound', 'Invalid', 'Forbidden', 'BadRequest')) throw error;
+      output.err(`Warning: Secret ${keyOf(secret)} was not updated; create it again: ${messageOf(error)}\n`);
+    }
+  }
+  return changed;
+}
+
+/** A user may keep the token of another cluster in such a Secret. */
+function hasOwnToken({ metadata, data = {} }: Secret): boolean {
+  const [, payload = ''] = Buffer.from(data['token'] ?? '', 'base64')
+    .toString()
+    .split('.');
+  try {
+    const claims = JSON.parse(Buffer.from(payload, 'base64url').toString());
+    return claims['kubernetes.io'].secret.uid === metadata.uid;
+  } catch {
+    return false;
+  }
+}

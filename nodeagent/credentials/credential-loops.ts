@@ -1,0 +1,50 @@
+/** Connects the parts of an agent that follow revocations, rotations and renewed certificate files. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Revocations } from '../../api/kinds/access/revocations.ts';
+import { followFiles, rereadMs } from '../../api/meta/certificates/certificate.ts';
+import type { Clock } from '../../api/meta/clock.ts';
+import type { Loop } from '../../api/meta/loop.ts';
+import { renewCertificate } from '../../client/access/certificate-renewal.ts';
+import { ownCertificates } from '../node-certificates.ts';
+import type { AgentContext } from '../node-setup.ts';
+import type { AgentServer } from '../server.ts';
+import type { ApiAccess } from '../volumes/api-access.ts';
+import { CredentialsWatch } from './credentials-watch.ts';
+import { followCaRotation, followTokenKeyRotation } from './follow-rotations.ts';
+
+interface Parts {
+  server: AgentServer;
+  apiAccess: ApiAccess | undefined;
+  clock: Clock;
+}
+
+/** The caller starts and stops them. Throws ApiError BadRequest when `--rotate-certificates` has no files to replace. */
+export async function credentialLoops(
+  { flags, config, client, serving, logger }: AgentContext,
+  { server, apiAccess, clock }: Parts,
+): Promise<(Loop | CredentialsWatch)[]> {
+  const credentials = await CredentialsWatch.open({ client, directory: flags.rootDirectory, clock, logger });
+  credentials.follow((data) => server.revoke(new Revocations(data)));
+  const follower = { node: flags.name, client, credentials, clock, logger };
+  const loops = [credentials, serving.follow(server, { clock, logger })];
+  if (apiAccess) loops.push(followTokenKeyRotation(follower, apiAccess));
+  const { caFile, ca: known = '' } = config;
+  if (apiAccess && caFile !== undefined)
+    loops.push(
+      followFiles({
+        ...{ name: 'ca', known, intervalMs: rereadMs, clock, logger },
+        read: () => readFile(caFile, 'utf8'),
+        onChange: (bundle) => apiAccess.trust(bundle),
+      }),
+    );
+  // On a server, the supervisor replaces these files.
+  if (flags.rotateCertificates) {
+    const certificates = ownCertificates(flags, config);
+    loops.push(
+      ...certificates.map((certificate) => renewCertificate({ ...certificate, client, clock, logger })),
+      followCaRotation(follower, { caFile: join(flags.pkiDirectory, 'ca.crt'), certificates }),
+    );
+  }
+  return loops;
+}

@@ -1,0 +1,103 @@
+/** A node's part in rotations of the cluster CA and of the service account keys (api/kinds/access/rotations.ts). */
+import { readFile } from 'node:fs/promises';
+import { entryIn } from '../../api/kinds/access/credentials-record.ts';
+import {
+  type CaRotation,
+  caRotation,
+  hasReached,
+  type Rotation,
+  type RotationNames,
+  stepOf,
+  type TokenKeyRotation,
+  tokenKeyRotation,
+} from '../../api/kinds/access/rotations.ts';
+import { Node } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
+import { type Clock, sleep } from '../../api/meta/clock.ts';
+import type { Logger } from '../../api/meta/logger.ts';
+import { Loop } from '../../api/meta/loop.ts';
+import type { Renewal } from '../../client/access/certificate-renewal.ts';
+import { replaceIdentity } from '../../client/access/identity-files.ts';
+import { requestCertificate } from '../../client/access/requested-certificate.ts';
+import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
+import type { Client } from '../../client/client.ts';
+import type { ApiAccess } from '../volumes/api-access.ts';
+import type { CredentialsWatch } from './credentials-watch.ts';
+
+export interface NodeFollower {
+  node: string;
+  client: Client;
+  credentials: Pick<CredentialsWatch, 'current' | 'follow'>;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** The files that a rotation of the CA replaces on a node. */
+export interface NodeFiles {
+  caFile: string;
+  certificates: readonly Pick<Renewal, 'files' | 'wanted'>[];
+}
+
+/** A change of the record wakes the loop; this only repeats the report for a Node that was created again. */
+const intervalMs = 5 * 60_000;
+
+/** The caller starts and stops it. */
+export function followCaRotation(follower: NodeFollower, { caFile, certificates }: NodeFiles): Loop {
+  const { client, clock } = follower;
+  return follow<CaRotation>(follower, caRotation, async (rotation, signal) => {
+    const { root } = rotation;
+    if (root === undefined) return false;
+    await addRoot(caFile, root);
+    for (const { files, wanted } of hasReached(rotation, 'ReissueNodes') ? certificates : []) {
+      if (isTrustedBy(await readFile(files.certificate, 'utf8'), root)) continue;
+      const issued = await requestCertificate(client, wanted, { clock, signal });
+      if (!isTrustedBy(issued.certPem, root))
+        throw new ApiError('Conflict', 'the leading controllers still sign with the previous CA');
+      await replaceIdentity(files, issued);
+    }
+    if (rotation.phase === 'Finish') await trustOnly(caFile, root);
+    if (rotation.phase === 'ReissueServers') return false;
+    await sleep(clock, settleMs, signal);
+    return true;
+  });
+}
+
+/** The caller starts and stops it. A node that missed the phase Reissue replaces its tokens in the phase Retire. */
+export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiAccess, 'renewTokens'>): Loop {
+  let renewedFor: number | undefined;
+  return follow<TokenKeyRotation>(follower, tokenKeyRotation, async ({ id, phase }) => {
+    if (phase === 'Sign') return false;
+    if (renewedFor !== id) await access.renewTokens();
+    renewedFor = id;
+    return phase === 'Reissue';
+  });
+}
+
+/** `act` runs once for each step, until it succeeds; it returns whether the command waits for this node's report. */
+function follow<T extends Rotation<string>>(
+  { node, client, credentials, clock, logger }: NodeFollower,
+  { key, nodeAnnotation }: RotationNames,
+  act: (rotation: T, signal: AbortSignal) => Promise<boolean>,
+): Loop {
+  let done: { step: string; isAwaited: boolean } | undefined;
+  const loop = new Loop({
+    ...{ name: key, intervalMs, clock, logger },
+    step: async (signal) => {
+      const rotation = entryIn<T>(credentials.current, key);
+      if (!rotation) return;
+      const step = stepOf(rotation);
+      if (done?.step !== step) done = { step, isAwaited: await act(rotation, signal) };
+      if (!done.isAwaited || signal.aborted) return;
+      const body = { metadata: { annotations: { [nodeAnnotation]: step } } };
+      await client.patch(Node, { name: node }, { type: 'merge', body }, { signal });
+    },
+  });
+  let known: string | undefined;
+  credentials.follow(() => {
+    const entry = credentials.current?.[key];
+    if (entry !== known) loop.wake();
+    known = entry;
+  });
+  return loop;
+}
