@@ -12,7 +12,7 @@ import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-tok
 import type { Clock } from '../../api/meta/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { firstContact, serverUrlOf } from '../../client/access/first-contact.ts';
+import { authorityAt, firstContact, serverUrlOf } from '../../client/access/first-contact.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { usualClusterName } from './cluster-name.ts';
@@ -42,7 +42,7 @@ export async function invitationOf(
       'Conflict',
       `this machine is a server of cluster ${known.cluster}: 'gantry server' starts it`,
     );
-  if (known && token && !vouchedFor(token, await readFile(join(home.pki, 'ca.crt'), 'utf8')))
+  if (known && token && !(await isForOwnCluster(home, token, server)))
     throw new ApiError(
       'Conflict',
       `this machine is node ${known.name} of cluster ${known.cluster}, and the token is for another one: 'gantry leave' first`,
@@ -58,6 +58,15 @@ export async function invitationOf(
     );
   const config = await firstContact(server, token).catch((error: unknown) => refuseSilence(error, clock));
   return { config, cluster: await clusterNameAt(config) };
+}
+
+/** A node that missed a rotation of the CA knows only the previous one, which has cross-signed the CA that the token pins. */
+async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
+  const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
+  if (vouchedFor(token, ca)) return true;
+  if (server === undefined) return false;
+  const current = await authorityAt({ server: serverUrlOf(server), ca, namespace: '' }).catch(() => '');
+  return vouchedFor(token, current) !== undefined;
 }
 
 /** Says what to look at: the clocks, or the server. */

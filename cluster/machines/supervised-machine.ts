@@ -5,6 +5,7 @@ import type { Clock } from '../../api/meta/clock.ts';
 import type { Logger } from '../../api/meta/logger.ts';
 import { Loop } from '../../api/meta/loop.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
+import { followCaRotation } from '../credentials/server-rotation.ts';
 import { endParts } from '../ended-parts.ts';
 import { identify } from '../machine/process-identity.ts';
 import type { Part } from '../parts.ts';
@@ -87,7 +88,10 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       supervisor.setParts(await parts());
     },
   });
+  const reload = async (): Promise<void> => supervisor.setParts(await parts());
+  const caRotation = followCaRotation({ home, reload, clock, logger });
   const handOver = async (): Promise<void> => {
+    await caRotation.stop();
     // Not awaited: without a quorum a turn takes seconds, and it starts no process.
     void membership.stop();
     await renewals.stop();
@@ -102,11 +106,12 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       renewals.start();
       await refuseServices();
       await supervisor.start(await parts());
+      caRotation.start();
       membership.start();
     },
     reload: async () => {
       await refuseServices();
-      await supervisor.setParts(await parts());
+      await reload();
     },
     handOver,
     end: async () => {
