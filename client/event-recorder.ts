@@ -62,9 +62,11 @@ interface Entry {
 }
 
 /** Entries kept for counting; older ones start a new count on the server's Event. */
-const maxEntries = 4096;
+const maxEntries = 8192;
 /** Events that wait to be written; others are lost until some are. */
 const maxWaiting = 4096;
+/** A namespace may have this many waiting even then, so that a flood in another one does not silence it. */
+const guaranteedWaiting = 100;
 const similar = { most: 10, windowMs: 600_000 };
 const similarPrefix = '(combined from similar events): ';
 const maxMessageLength = 1024;
@@ -90,6 +92,8 @@ export class EventRecorder {
   readonly #similar: SimilarEvents;
   /** By id, as is the queue. */
   readonly #entries = new RecentMap<string, Entry>(maxEntries);
+  /** The ids in the queue, by namespace. */
+  readonly #waiting = new Map<string, Set<string>>();
   readonly #ending = new AbortController();
   #worker: Promise<void> | undefined;
 
@@ -114,7 +118,9 @@ export class EventRecorder {
   }
 
   record(object: KubeObject, happening: Happening): void {
-    if (this.#queue.depth >= maxWaiting) {
+    const { namespace = defaultNamespace } = object.metadata;
+    const waiting = this.#waiting.get(namespace) ?? new Set<string>();
+    if (this.#queue.depth >= (waiting.size < guaranteedWaiting ? maxEntries : maxWaiting)) {
       this.dropped++;
       return;
     }
@@ -129,6 +135,7 @@ export class EventRecorder {
       return;
     }
     this.recorded++;
+    this.#waiting.set(namespace, waiting.add(entry.id));
     this.#queue.add(entry.id);
   }
 
@@ -150,6 +157,7 @@ export class EventRecorder {
   async #work(): Promise<void> {
     for (let id = await this.#queue.take(); id !== undefined; id = await this.#queue.take()) {
       const ids = [id, ...this.#queue.takeMore(maxTogether - 1)];
+      this.#noteTaken(ids);
       const created = await this.#createTogether(ids);
       for (const each of ids) {
         const entry = this.#entries.get(each);
@@ -158,6 +166,13 @@ export class EventRecorder {
         this.#queue.done(each);
       }
       await sleep(this.#clock, gatherMs, this.#ending.signal);
+    }
+  }
+
+  #noteTaken(ids: readonly string[]): void {
+    for (const [namespace, waiting] of this.#waiting) {
+      for (const id of ids) waiting.delete(id);
+      if (waiting.size === 0) this.#waiting.delete(namespace);
     }
   }
 
@@ -186,7 +201,8 @@ export class EventRecorder {
       entry.written = await (entry.written === 0 ? this.#create(entry) : this.#raise(entry));
       this.#queue.forget(id);
     } catch (error) {
-      if (this.#queue.failuresOf(id) < maxTries) {
+      // A namespace that is full or terminating stays so: retries would only delay the events of others.
+      if (this.#queue.failuresOf(id) < maxTries && !hasReason(error, 'Forbidden')) {
         this.#queue.retry(id);
         return;
       }

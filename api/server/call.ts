@@ -30,6 +30,7 @@ import type { DisruptionGuard } from './writes/disruption-guard.ts';
 import type { ObjectStore } from './writes/object-store.ts';
 import type { QuotaGuard } from './writes/quota-guard.ts';
 import type { QuotaUsage } from './writes/quota-usage.ts';
+import type { StorageLimits } from './writes/storage-limits.ts';
 
 export interface Backend {
   store: Store;
@@ -45,7 +46,10 @@ export interface Backend {
   disruptions: DisruptionGuard;
   quotas: QuotaGuard;
   quotaUsage: QuotaUsage;
+  storage: StorageLimits;
   objects: ObjectStore;
+  /** Trims the earlier versions of objects, once it is started. */
+  history: { start(): void; stop(): Promise<void> };
   /** Writes down what happens, once it is started. */
   journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;

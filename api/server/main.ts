@@ -33,8 +33,7 @@ import {
 import type { TokenKeys } from './access/service-account-tokens.ts';
 import { createAgentClient } from './agents/agent-client.ts';
 import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
-import { type Capacities, defaultCapacities } from './http/overload.ts';
-import { type StreamLimits, usualStreamLimits } from './http/upgrade.ts';
+import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
 import { KeyRing } from './sealing/key-ring.ts';
 import { createApiServer } from './server.ts';
 import { defaultServiceCidr } from './upkeep/kubernetes-service-names.ts';
@@ -51,21 +50,13 @@ interface Flags extends OidcFlags {
   tokenFile?: string;
   auditLog?: string;
   auditPolicyFile?: string;
-  auditLogMaxsize: string;
-  auditLogMaxbackup: string;
   dashboardSocket?: string;
   serviceCidr: string;
-  maxRequestsInflight: string;
-  maxMutatingRequestsInflight: string;
-  maxLongRunningRequests: string;
-  maxStreams: string;
-  maxStreamIdle: string;
-  maxStreamMessage: string;
 }
 
 const append = (value: string, previous: string[] = []): string[] => [...previous, value];
 
-const flags = new Command('gantry-apiserver')
+const command = new Command('gantry-apiserver')
   .requiredOption(
     '--store <url>',
     'memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
@@ -103,39 +94,20 @@ const flags = new Command('gantry-apiserver')
   )
   .option('--audit-log <file>', 'file of the audit log')
   .option('--audit-policy-file <file>', 'which requests the audit log records: a Policy of audit.k8s.io/v1')
-  .option('--audit-log-maxsize <MiB>', 'size at which the audit log is put aside', '16')
-  .option('--audit-log-maxbackup <n>', 'audit logs kept beside the one that is written', '3')
   .option('--dashboard-socket <file>', 'where cluster/dashboard/main listens: it answers /ui')
   .option(
     '--service-cidr <range>',
     'addresses of services are allotted from it; with a comma, a range of each IP family: 10.96.0.0/16,fd96::/112',
     defaultServiceCidr,
-  )
-  .option(
-    '--max-requests-inflight <n>',
-    'reads of all tenants in flight at once',
-    String(defaultCapacities.reads),
-  )
-  .option(
-    '--max-mutating-requests-inflight <n>',
-    'writes of all tenants in flight at once',
-    String(defaultCapacities.writes),
-  )
-  .option(
-    '--max-long-running-requests <n>',
-    'watches, logs and proxied requests of all tenants open at once',
-    String(defaultCapacities.longRunning),
-  )
-  .option('--max-streams <n>', 'exec, attach and port-forward open at once', '1000')
-  .option('--max-stream-idle <seconds>', 'a stream that carries nothing for so long is ended', '14400')
-  .option('--max-stream-message <KiB>', 'largest message a client may send in a stream, up to 1024', '1024')
-  .parse()
-  .opts<Flags>();
+  );
+const readLimits = addLimitFlags(command);
+const flags = command.parse().opts<Flags>();
 
 const logger = processLogger('apiserver');
 
 async function main(): Promise<void> {
   refuseForeignAddress(flags);
+  const limits = readLimits();
   const { auditPolicy, followingPolicy } = await auditPolicyOfFlags();
   let files = await readServerFiles(flags.pkiDir);
   const { etcdDataDir: dataDirectory } = flags;
@@ -171,16 +143,17 @@ async function main(): Promise<void> {
     ),
     issuers,
     dashboardSocket: flags.dashboardSocket,
-    ...auditLog(),
+    ...auditLog(limits),
     auditPolicy,
-    capacities: capacities(),
+    capacities: limits.capacities,
+    storage: limits.storage,
   });
   await server.start();
   const listener = await server.listen({
     addresses: flags.bind ?? ['127.0.0.1'],
     port: Number(flags.port),
     tls: listenerIdentity(files),
-    streams: streamLimits(),
+    streams: limits.streams,
   });
   const { port } = listener;
   const renewals = followCertificates(files, (renewed) => {
@@ -260,12 +233,11 @@ async function tokenIssuers(): Promise<{ issuers: TokenIssuers; following?: Loop
   return { issuers, following: followFiles({ name: 'authentication', read, known, onChange, ...parts }) };
 }
 
-function auditLog(): { audit?: AuditLog } {
+function auditLog(limits: ServerLimits): { audit?: AuditLog } {
   if (!flags.auditLog) return {};
   return {
     audit: fileAuditLog(flags.auditLog, {
-      maxBytes: atLeastOne('--audit-log-maxsize', flags.auditLogMaxsize) * 1024 * 1024,
-      backups: atLeastOne('--audit-log-maxbackup', flags.auditLogMaxbackup),
+      ...limits.auditLog,
       onError: (error) => logger.error({ err: error }, 'the audit log cannot be written'),
     }),
   };
@@ -290,33 +262,6 @@ async function auditPolicyOfFlags(): Promise<{ auditPolicy?: () => AuditPolicy; 
     logger,
   });
   return { auditPolicy: () => policy, followingPolicy: loop.start() };
-}
-
-function capacities(): Capacities {
-  return {
-    reads: atLeastOne('--max-requests-inflight', flags.maxRequestsInflight),
-    writes: atLeastOne('--max-mutating-requests-inflight', flags.maxMutatingRequestsInflight),
-    longRunning: atLeastOne('--max-long-running-requests', flags.maxLongRunningRequests),
-    streams: streamLimits().streams,
-  };
-}
-
-function streamLimits(): StreamLimits {
-  const messageBytes = atLeastOne('--max-stream-message', flags.maxStreamMessage) * 1024;
-  if (messageBytes > usualStreamLimits.messageBytes)
-    throw new RangeError('--max-stream-message must be 1024 at most: agents take no more');
-  return {
-    streams: atLeastOne('--max-streams', flags.maxStreams),
-    idleMs: atLeastOne('--max-stream-idle', flags.maxStreamIdle) * 1000,
-    messageBytes,
-  };
-}
-
-function atLeastOne(flag: string, text: string): number {
-  const number = Number(text);
-  if (!Number.isSafeInteger(number) || number < 1)
-    throw new RangeError(`${flag} must be a whole number from 1 on`);
-  return number;
 }
 
 function stopOnSignal(stop: () => Promise<void>): void {

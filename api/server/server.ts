@@ -55,7 +55,8 @@ import { announceCertificates } from './upkeep/certificate-events.ts';
 import { CustomKinds } from './upkeep/custom-kinds.ts';
 import { type ApiServerAddress, KubernetesService } from './upkeep/kubernetes-service.ts';
 import { defaultServiceCidr } from './upkeep/kubernetes-service-names.ts';
-import { boundVersions } from './upkeep/old-versions.ts';
+import { raiseLimitsOfLargeNamespaces } from './upkeep/large-namespaces.ts';
+import { HistoryTrimmer } from './upkeep/old-versions.ts';
 import { QuotaStatus } from './upkeep/quota-status.ts';
 import { TokenKeyExchange } from './upkeep/token-keys.ts';
 import { WatchCache } from './watch/watch-cache.ts';
@@ -65,6 +66,7 @@ import { DisruptionGuard } from './writes/disruption-guard.ts';
 import { ObjectStore } from './writes/object-store.ts';
 import { QuotaGuard } from './writes/quota-guard.ts';
 import { QuotaUsage } from './writes/quota-usage.ts';
+import { StorageLimits, type StorageSettings } from './writes/storage-limits.ts';
 
 export interface ApiServerOptions {
   store: Store;
@@ -84,6 +86,8 @@ export interface ApiServerOptions {
   auditPolicy?: () => AuditPolicy;
   /** How many requests tenants may have in flight. */
   capacities?: Capacities;
+  /** How much of the store a namespace may take. */
+  storage?: StorageSettings;
   /** What tokens of service accounts are signed with. */
   tokenKeys?: TokenKeys;
   /** What Secrets are encrypted with; absent: they are stored in plain. */
@@ -122,7 +126,6 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const customKinds = new CustomKinds(backend);
   const announcements = announceCertificates(backend);
   const quotaStatus = new QuotaStatus(backend);
-  const oldVersions = boundVersions({ ...backend, store: backend.stored });
   const measurements = new MeasurementKeeper(backend);
   let closing = false;
   const pipeline: Pipeline = {
@@ -153,10 +156,11 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       customKinds.start();
       hubs.start();
       await createInitialObjects(backend);
+      await raiseLimitsOfLargeNamespaces(backend);
       await cache.waitUntilCurrent();
       announcements.start();
       quotaStatus.start();
-      oldVersions.start();
+      backend.history.start();
       backend.journal.start();
       measurements.start();
     },
@@ -185,7 +189,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           customKinds,
           announcements,
           quotaStatus,
-          oldVersions,
+          backend.history,
           backend.secretKeys,
           backend.journal,
           measurements,
@@ -234,6 +238,9 @@ function createBackend(options: ApiServerOptions): Backend {
   });
   const quotaUsage = new QuotaUsage(cache, kinds);
   const writes = expiry.over(options.batchWrites ? batching(store, clock) : store);
+  const grants = new Grants(cache);
+  const storage = new StorageLimits({ cache, grants, clock }, options.storage);
+  const history = new HistoryTrimmer({ store: stored, clock, logger });
   // Alone: it writes down the last of it while the server ends.
   const journal = new Journal({ store, writes: expiry.over(store), expiry, clock, logger });
   return {
@@ -247,15 +254,17 @@ function createBackend(options: ApiServerOptions): Backend {
     metrics,
     certificates,
     tokens: new ServiceAccountTokens({ cache, clock, keys: options.tokenKeys }),
-    grants: new Grants(cache),
+    grants,
     clock,
     random,
     logger,
     allocations,
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
+    storage,
+    history,
     objects: new ObjectStore({
-      ...{ store: writes, cache, converter, allocations, expiry, journal },
+      ...{ store: writes, cache, converter, allocations, expiry, journal, storage, history },
       lock: new KeyedLock(clock),
     }),
     kinds,

@@ -156,6 +156,17 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect([idle.recorded, idle.dropped]).toEqual([4096, 904]);
   });
 
+  test('still accepts events of one namespace when another has filled the queue', () => {
+    const idle = new EventRecorder({ logger: silentLogger, client, component: 'tester', clock });
+    for (const namespace of ['noisy', 'quiet'])
+      for (let i = 0; i < 5000; i++)
+        idle.record(
+          { ...object, metadata: { namespace, name: `thing-${i}`, uid: `${namespace}-${i}` } },
+          made,
+        );
+    expect(idle.recorded).toBe(4096 + 100);
+  });
+
   test('tries again while the server is away, and gives up in the end', async () => {
     faulty.inject({ fault: 'unavailable', times: 3 });
     recorder.record(object, made);

@@ -8,7 +8,7 @@ import { imports } from './source-imports.ts';
 const orders: Record<string, readonly string[]> = {
   'api/server': [
     'main',
-    'server',
+    'server limit-flags',
     'handle-request',
     'aggregation',
     'route backup control-plane',

@@ -1,8 +1,10 @@
 /** Namespace (core/v1): a space names are unique in. Deleting one empties it first (finalizer `kubernetes`). */
 import type { Static } from 'typebox';
 import Type from 'typebox';
+import { causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
+import { isQuantity, wholeUnits } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, namespaceFinalizer } from '../names.ts';
 import { closedObject, conditionsShape, objectShape, oneOf, optional, withDefault } from '../shapes.ts';
@@ -27,6 +29,9 @@ const namespaceShape = objectShape(
 export type Namespace = Static<typeof namespaceShape>;
 
 export { namespaceFinalizer };
+
+/** How much the objects of the namespace may take in the store, such as `2Gi`. */
+export const storageLimitAnnotation = 'gantry.dev/storage-limit';
 
 export const namespaceKind = defineKind<Namespace>({
   ...names.Namespace,
@@ -53,6 +58,15 @@ export const namespaceKind = defineKind<Namespace>({
         'kubernetes.io/metadata.name': draft.metadata.name,
       };
       keepFinalizer(draft.metadata, namespaceFinalizer);
+    },
+    validate: ({ metadata }) => {
+      const limit = metadata.annotations?.[storageLimitAnnotation];
+      return causeIf(
+        `metadata.annotations[${storageLimitAnnotation}]`,
+        limit !== undefined &&
+          !(isQuantity(limit) && wholeUnits(limit) > 0) &&
+          `Invalid value: ${JSON.stringify(limit)}: must be a positive quantity, such as 2Gi`,
+      );
     },
     beginDeletion: (namespace) => {
       namespace.status = { ...namespace.status, phase: 'Terminating' };

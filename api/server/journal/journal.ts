@@ -12,8 +12,9 @@ import type { Clock } from '../../meta/clock.ts';
 import { InFlightLimit } from '../../meta/in-flight-limit.ts';
 import type { Logger } from '../../meta/logger.ts';
 import { Loop } from '../../meta/loop.ts';
-import type { Store } from '../../store/store.ts';
+import type { KeyValue, Store } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';
+import { fairShare } from '../objects/fair-share.ts';
 import { journalPrefix, progressKey } from '../objects/keys.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
@@ -36,10 +37,14 @@ const mostWaiting = 100_000;
 const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
 const usualBytes = 64 << 20;
+/** Trimming decodes every bundle, so it frees enough that it need not run again soon. */
+const trimmedFraction = 0.9;
 
 export class Journal implements WriteObserver {
   readonly #parts: JournalParts;
-  readonly #loops: readonly Loop[];
+  readonly #writer: Loop;
+  readonly #trimmer: Loop;
+  #addedBytes = 0;
   /** Two writes at once would store the same entries. */
   readonly #turns = new InFlightLimit(1);
   #waiting: JournalEntry[] = [];
@@ -47,24 +52,24 @@ export class Journal implements WriteObserver {
   constructor(parts: JournalParts) {
     this.#parts = parts;
     const { clock, logger, store } = parts;
-    this.#loops = [
-      new Loop({ name: 'journal', intervalMs: writeEveryMs, clock, logger, step: () => this.write() }),
-      new Loop({
-        name: 'old-journal',
-        intervalMs: boundEveryMs,
-        clock,
-        logger,
-        step: () => boundJournal(store),
-      }),
-    ];
+    this.#writer = new Loop({
+      name: 'journal',
+      intervalMs: writeEveryMs,
+      clock,
+      logger,
+      step: () => this.write(),
+    });
+    const step = (): Promise<void> => boundJournal(store);
+    this.#trimmer = new Loop({ name: 'old-journal', intervalMs: boundEveryMs, clock, logger, step });
   }
 
   start(): void {
-    for (const loop of this.#loops) loop.start();
+    this.#writer.start();
+    this.#trimmer.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#loops.map((loop) => loop.stop()));
+    await Promise.all([this.#writer.stop(), this.#trimmer.stop()]);
     await this.write().catch(() => {});
   }
 
@@ -101,12 +106,21 @@ export class Journal implements WriteObserver {
         ],
       });
       this.#waiting = this.#waiting.slice(entries.length);
+      this.#addedBytes += value.length;
     }
+    // An hour of fast writes could fill the store.
+    if (this.#addedBytes < usualBytes / 2) return;
+    this.#addedBytes = 0;
+    this.#trimmer.wake();
   }
 }
 
 function bundleOf(entries: readonly JournalEntry[]): Buffer {
   return deflateRawSync(JSON.stringify(entries));
+}
+
+async function entriesOf(bundle: Buffer): Promise<JournalEntry[]> {
+  return JSON.parse((await promisify(inflateRaw)(bundle)).toString());
 }
 
 /** Bundles are in the order of their first entry. */
@@ -125,25 +139,68 @@ export async function* readJournal(
   const after = `${journalPrefix}${keyTime(fromMs - longestBundleMs)}`;
   for await (const { key, value } of allUnder(store, journalPrefix, { after })) {
     if (key > last) return;
-    for (const entry of JSON.parse((await promisify(inflateRaw)(value)).toString()) as JournalEntry[]) {
+    for (const entry of await entriesOf(value)) {
       const atMs = Date.parse(entry.time);
       if (atMs >= fromMs && atMs <= toMs) yield entry;
     }
   }
 }
 
-/** The oldest bundles go where there are more bytes than that; or what else is in the order of time under a prefix. */
-export async function boundJournal(
-  store: Store,
-  mostBytes: number = usualBytes,
-  prefix: string = journalPrefix,
-): Promise<void> {
-  const sizes: { key: string; bytes: number }[] = [];
-  for await (const { key, value } of allUnder(store, prefix)) sizes.push({ key, bytes: value.length });
-  let bytes = sizes.reduce((sum, each) => sum + each.bytes, 0);
-  for (const each of sizes) {
-    if (bytes <= mostBytes) return;
-    await store.transact({ compares: [], operations: [{ type: 'delete', key: each.key }] });
-    bytes -= each.bytes;
+/**
+ * When the journal is larger than `mostBytes`, the namespaces that use the most lose their oldest entries. Entries about
+ * cluster-scoped objects count as one more namespace.
+ */
+export async function boundJournal(store: Store, mostBytes: number = usualBytes): Promise<void> {
+  let total = 0;
+  for await (const { value } of allUnder(store, journalPrefix)) total += value.length;
+  if (total <= mostBytes) return;
+  const sizes = new Map<string, number>();
+  for await (const { value } of allUnder(store, journalPrefix))
+    for (const { namespace, bytes } of await weighed(value))
+      sizes.set(namespace, (sizes.get(namespace) ?? 0) + bytes);
+  const share = fairShare(sizes.values(), mostBytes * trimmedFraction);
+  const tooLarge = new Map([...sizes].filter(([, bytes]) => bytes > share));
+  for await (const bundle of allUnder(store, journalPrefix)) {
+    if (tooLarge.size === 0) return;
+    const entries = await weighed(bundle.value);
+    const kept: JournalEntry[] = [];
+    for (const { entry, namespace, bytes } of entries) {
+      const size = tooLarge.get(namespace);
+      if (size === undefined) kept.push(entry);
+      else if (size - bytes > share) tooLarge.set(namespace, size - bytes);
+      else tooLarge.delete(namespace);
+    }
+    // Another server that trims at the same time has counted the same excess: only one of them may remove it.
+    if (kept.length < entries.length && !(await replaceBundle(store, bundle, kept))) return;
   }
+}
+
+/** Each entry with its part of the compressed size of the bundle. */
+async function weighed(bundle: Buffer): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {
+  const entries = await entriesOf(bundle);
+  const lengths = entries.map((entry) => JSON.stringify(entry).length);
+  const ratio = bundle.length / lengths.reduce((sum, length) => sum + length, 0);
+  return entries.map((entry, at) => ({
+    entry,
+    namespace: entry.namespace ?? '',
+    bytes: lengths[at]! * ratio,
+  }));
+}
+
+/** It keeps its lease. False when it has changed since it was read. */
+async function replaceBundle(
+  store: Store,
+  { key, modRevision, leaseId }: KeyValue,
+  entries: readonly JournalEntry[],
+): Promise<boolean> {
+  const { succeeded } = await store.transact({
+    compares: [{ key, modRevision }],
+    operations: [
+      entries.length === 0
+        ? { type: 'delete', key }
+        : { type: 'put', key, value: bundleOf(entries), leaseId },
+      { type: 'put', key: progressKey, value: Buffer.alloc(0) },
+    ],
+  });
+  return succeeded;
 }

@@ -6,10 +6,10 @@
 import { type MeasuredThing, measuredThings } from '../../kinds/measurements.ts';
 import { Loop } from '../../meta/loop.ts';
 import type { Backend } from '../call.ts';
+import { allUnder } from '../objects/all-under.ts';
 import { progressKey } from '../objects/keys.ts';
 import { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
-import { boundJournal } from './journal.ts';
 import {
   type Block,
   decodeBlock,
@@ -102,7 +102,7 @@ export class MeasurementKeeper {
         await this.#append(coarse, thing, timeMs, sampleAt(steps, at));
       if (startMs !== startOf(coarse, nowMs)) continue;
       for (const level of [fine, coarse])
-        await boundJournal(store, mostBytes(thing), thingPrefix(level, thing));
+        await removeOldest(store, thingPrefix(level, thing), mostBytes(thing));
     }
   }
 
@@ -142,6 +142,18 @@ export class MeasurementKeeper {
     return Promise.all(
       items.map(async ({ value, modRevision }) => ({ block: await decodeBlock(value), modRevision })),
     );
+  }
+}
+
+/** Deletes blocks under `prefix`, whose keys are in the order of time, until the rest fits into `maxBytes`. */
+async function removeOldest(store: Parts['store'], prefix: string, maxBytes: number): Promise<void> {
+  const sizes: { key: string; bytes: number }[] = [];
+  for await (const { key, value } of allUnder(store, prefix)) sizes.push({ key, bytes: value.length });
+  let bytes = sizes.reduce((sum, each) => sum + each.bytes, 0);
+  for (const each of sizes) {
+    if (bytes <= maxBytes) return;
+    await store.transact({ compares: [], operations: [{ type: 'delete', key: each.key }] });
+    bytes -= each.bytes;
   }
 }
 

@@ -15,6 +15,8 @@ const claimPrefix = '/registry/claims/';
 const disruptionPrefix = '/registry/disruptions/';
 export const apiServerPrefix = '/registry/apiservers/';
 export const restoringKey = '/registry/restoring';
+/** Exists once an API server has enforced storage limits on this store. */
+export const storageLimitsKey = '/registry/storagelimits';
 export const tokenKeyPrefix = '/registry/tokenkeys/';
 const allocationPrefix = '/registry/allocations/';
 const quotaPrefix = '/registry/quotas/';
@@ -79,6 +81,12 @@ export function isSharedKey(key: string): boolean {
 
 export function isVersionKey(key: string): boolean {
   return key.startsWith(versionPrefix);
+}
+
+/** Of the object that a version's key belongs to; '' for a cluster-scoped one. */
+export function namespaceOfVersion(key: string): string {
+  const [_group, _plural, ...rest] = key.slice(versionPrefix.length).split('/');
+  return rest.length > 2 ? rest[0]! : '';
 }
 
 /** Of all objects of a kind, or of those in a namespace. */

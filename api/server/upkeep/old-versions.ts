@@ -1,9 +1,13 @@
-/** Keeps what is known of the past (writes/versions.ts) within bounds: so many versions of each object, so many bytes in all. */
+/**
+ * Trims the history of objects (writes/versions.ts) to a number of versions for each object and a total size. When the
+ * total is too large, the namespaces that use the most lose their oldest versions.
+ */
 import { Loop } from '../../meta/loop.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { allUnder } from '../objects/all-under.ts';
-import { versionPrefix } from '../objects/keys.ts';
+import { fairShare } from '../objects/fair-share.ts';
+import { namespaceOfVersion, versionPrefix } from '../objects/keys.ts';
 
 export interface PastBounds {
   perObject: number;
@@ -12,14 +16,36 @@ export interface PastBounds {
 
 const usualBounds: PastBounds = { perObject: 50, bytes: 256 << 20 };
 const intervalMs = 3_600_000;
+/** After this much new history it does not wait for the interval: an hour of fast writes could fill the store. */
+const earlyAfterBytes = 128 << 20;
 /** etcd takes 128 operations at a time unless told otherwise. */
 const removedAtOnce = 100;
 
 type Backing = Pick<Backend, 'store' | 'clock' | 'logger'>;
 
-export function boundVersions({ store, clock, logger }: Backing): Loop {
-  const step = (): Promise<void> => removeOldVersions(store, usualBounds);
-  return new Loop({ name: 'old-versions', intervalMs, clock, logger, step });
+export class HistoryTrimmer {
+  readonly #loop: Loop;
+  #addedBytes = 0;
+
+  constructor({ store, clock, logger }: Backing) {
+    const step = (): Promise<void> => removeOldVersions(store, usualBounds);
+    this.#loop = new Loop({ name: 'old-versions', intervalMs, clock, logger, step });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  noteVersion(bytes: number): void {
+    this.#addedBytes += bytes;
+    if (this.#addedBytes < earlyAfterBytes) return;
+    this.#addedBytes = 0;
+    this.#loop.wake();
+  }
 }
 
 interface Kept {
@@ -31,20 +57,27 @@ export async function removeOldVersions(
   store: Backing['store'],
   { perObject, bytes }: PastBounds,
 ): Promise<void> {
-  const kept: Kept[] = [];
+  const byNamespace = new Map<string, Kept[]>();
   for await (const versions of objectsOf(store)) {
     versions.sort((left, right) => right.modRevision - left.modRevision);
     await remove(store, versions.slice(perObject));
+    const namespace = namespaceOfVersion(versions[0]!.key);
+    const kept = byNamespace.get(namespace) ?? [];
+    byNamespace.set(namespace, kept);
     for (const { modRevision, key, value } of versions.slice(0, perObject))
       kept.push({ revision: modRevision, bytes: key.length + value.length });
   }
-  const oldest = oldestWithin(kept, bytes);
-  if (oldest === undefined) return;
-  for await (const versions of objectsOf(store))
+  const sizes = [...byNamespace.values()].map((kept) => kept.reduce((sum, each) => sum + each.bytes, 0));
+  const share = fairShare(sizes, bytes);
+  if (share === Number.POSITIVE_INFINITY) return;
+  const oldest = new Map([...byNamespace].map(([namespace, kept]) => [namespace, oldestWithin(kept, share)]));
+  for await (const versions of objectsOf(store)) {
+    const from = oldest.get(namespaceOfVersion(versions[0]!.key)) ?? 0;
     await remove(
       store,
-      versions.filter(({ modRevision }) => modRevision < oldest),
+      versions.filter(({ modRevision }) => modRevision < from),
     );
+  }
 }
 
 /** From which revision on there is room for all; undefined: for all there are. */

@@ -107,6 +107,7 @@ async function create(
     backend.objects.create(kind, object, {
       dryRun,
       author: authorOf(call),
+      user: call.user,
       ...(guard ? { guard } : {}),
       ...(place ? { place } : {}),
     }),

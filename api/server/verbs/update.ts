@@ -86,7 +86,7 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
   const { dryRun } = writeParameters(query);
   call.audit.dryRun = dryRun;
   const key = keyOfCall(call);
-  const options = { dryRun, author: authorOf(call) };
+  const options = { dryRun, author: authorOf(call), user: call.user };
   const review = reviewOf(call, 'UPDATE');
   if (review)
     return backend.objects.changeAfter(

@@ -23,6 +23,7 @@ import {
   storeKey,
 } from '../objects/keys.ts';
 import { KindCache } from './kind-cache.ts';
+import { NamespaceSizes } from './namespace-sizes.ts';
 
 /** How long a read waits for the cache to reach a revision before it answers 504. */
 const freshnessTimeoutMs = 3000;
@@ -73,6 +74,7 @@ export class WatchCache {
   readonly #loops: Loop[];
   #firstFill: Promise<void>;
   #reportFill: () => void = () => {};
+  readonly namespaceSizes = new NamespaceSizes();
   synced = false;
   /** A backup is being put back, by whichever server: this is the state from before, and nothing may come of it. */
   isRestoring = false;
@@ -271,6 +273,7 @@ export class WatchCache {
     this.#fillMs = beganMs;
     this.#allocations.clear();
     this.#written.clear();
+    this.namespaceSizes.clear();
     for (const [node, kv] of allocations) this.#allocations.set(node, kv);
     for (const id of new Set([...this.#kinds.keys(), ...objects.keys()])) {
       this.#kindById(id).reset(objects.get(id) ?? [], revision);
@@ -330,7 +333,10 @@ export class WatchCache {
 
   #kindById(id: string): KindCache {
     let cache = this.#kinds.get(id);
-    if (!cache) this.#kinds.set(id, (cache = new KindCache(this.#fillRevision)));
+    if (!cache) {
+      this.#kinds.set(id, (cache = new KindCache(this.#fillRevision)));
+      this.namespaceSizes.follow(id, cache);
+    }
     return cache;
   }
 

@@ -20,6 +20,7 @@ import type { Expiry } from '../transactions/expiry.ts';
 import { fitted } from '../transactions/fitted.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
+import type { User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { AllocatedWrites, compareObject, maxAttempts, type Placement } from './allocated-writes.ts';
 import { type Allocation, allocationWrite, readAllocation } from './allocation.ts';
@@ -28,6 +29,7 @@ import { type AllocationRecords, JointAllocationRecords } from './allocation-rec
 import { claimChange, refuseTaken } from './claims.ts';
 import type { Guard } from './disruption-guard.ts';
 import { type Change, type Decision, isNoOp, type Proposal, propose, proposeOnCached } from './proposal.ts';
+import type { SizedWrite, StorageLimits } from './storage-limits.ts';
 import { type Author, type ObjectChange, rememberedSeconds, versionOperation } from './versions.ts';
 
 export interface Changed {
@@ -63,6 +65,8 @@ export interface ChangeOptions extends WriteOptions {
   guard?: Guard;
   /** Whoever asked for it: the object is remembered as it was before. */
   author?: Author | undefined;
+  /** Whose write it is, for the storage limits of the namespace; absent: they do not apply. */
+  user?: User;
 }
 
 export interface CreateOptions extends ChangeOptions {
@@ -83,6 +87,9 @@ export interface ObjectStoreParts {
   expiry: Expiry;
   lock: Lock;
   journal: WriteObserver;
+  storage: StorageLimits;
+  /** Told the size of each version that is about to be added to the history. */
+  history: { noteVersion(bytes: number): void };
 }
 
 export class ObjectStore {
@@ -94,8 +101,22 @@ export class ObjectStore {
   readonly #allocated: AllocatedWrites;
   readonly #lock: Lock;
   readonly #journal: ObjectStoreParts['journal'];
+  readonly #storage: StorageLimits;
+  readonly #history: ObjectStoreParts['history'];
 
-  constructor({ store, cache, converter, allocations, expiry, lock, journal }: ObjectStoreParts) {
+  constructor({
+    store,
+    cache,
+    converter,
+    allocations,
+    expiry,
+    lock,
+    journal,
+    storage,
+    history,
+  }: ObjectStoreParts) {
+    this.#storage = storage;
+    this.#history = history;
     this.#converter = converter;
     this.#lock = lock;
     this.#journal = journal;
@@ -116,6 +137,8 @@ export class ObjectStore {
       expiry: this.#expiry,
       lock: noLock,
       journal: this.#journal,
+      storage: this.#storage,
+      history: this.#history,
     });
   }
 
@@ -140,10 +163,12 @@ export class ObjectStore {
   async #create(
     kind: AnyKind,
     object: AnyObject,
-    { dryRun, guard, place, author }: CreateOptions,
+    { dryRun, guard, place, author, user }: CreateOptions,
   ): Promise<CachedObject> {
     const key = keyOf(object);
     const value = encodeObject(kind, object);
+    const sized = user && { user, kind, key, bytes: value.length };
+    if (sized) this.#checkCreation(sized);
     describeValue(value, object, [kind]);
     const claims = claimChange(kind, undefined, object);
     const past = dryRun ? [] : await this.#past(kind, { next: object }, author);
@@ -168,6 +193,7 @@ export class ObjectStore {
       });
       const result = await this.#allocated.create(place, transaction);
       if (result.succeeded) {
+        if (sized) this.#storage.charge(sized);
         const created = this.#cache.wrote(kind, key, { value, modRevision: result.revision });
         this.#journal.note({ kind, next: object, ...(past.length > 0 ? { author } : {}) });
         return created.inVersion(kind);
@@ -239,10 +265,12 @@ export class ObjectStore {
   async #write(
     kind: AnyKind,
     { current, object, value, old }: Proposal,
-    { dryRun, guard, author }: ChangeOptions,
+    { dryRun, guard, author, user }: ChangeOptions,
   ): Promise<Changed | Undecided> {
     const { key } = current;
     if (object) refuseUnreadable(kind, current);
+    const sized = user && value && { user, kind, key, bytes: value.length, current };
+    if (sized) this.#storage.check(sized);
     const guarded = await guard?.();
     if (dryRun) return outcome(current, value, current.revision);
     const operation: Operation = value
@@ -260,6 +288,7 @@ export class ObjectStore {
       ? this.#allocated.transact(transaction, edit)
       : this.#store.transact(transaction));
     if (result.succeeded) {
+      if (sized) this.#storage.charge(sized);
       const { revision: modRevision } = result;
       this.#journal.note({ kind, current, next: object, ...(past.length > 0 ? { author } : {}) });
       if (!value) return outcome(current, value, modRevision);
@@ -270,6 +299,16 @@ export class ObjectStore {
     if (!stored) throw notFound(kind, name);
     if (stored.modRevision === current.revision) refuseTaken(kind, name, claims, claimed);
     return { type: 'undecided', object: CachedObject.fromStore(key, stored) };
+  }
+
+  /** A client that creates an object only if it is missing must get AlreadyExists in a full namespace too. */
+  #checkCreation(write: SizedWrite): void {
+    try {
+      this.#storage.check(write);
+    } catch (error) {
+      const { kind, key } = write;
+      throw this.#cache.kind(kind).get(key) ? alreadyExists(kind, splitKey(key).name) : error;
+    }
   }
 
   async #fetchExisting(kind: AnyKind, key: string): Promise<CachedObject> {
@@ -297,6 +336,7 @@ export class ObjectStore {
 
   async #past(kind: AnyKind, change: ObjectChange, author: Author | undefined): Promise<Operation[]> {
     const operation = author && versionOperation(kind, change, author);
+    if (operation) this.#history.noteVersion(operation.value.length);
     return operation ? [{ ...operation, leaseId: await this.#expiry.lease(rememberedSeconds) }] : [];
   }
 

@@ -1,0 +1,42 @@
+/**
+ * Keeps the large namespaces of an upgraded cluster working. The first API server that enforces storage limits gives
+ * each namespace that already uses more than half of the default a limit of twice its size.
+ */
+import { storageLimitAnnotation } from '../../kinds/access/namespace.ts';
+import { names } from '../../kinds/names.ts';
+import { undefinedIfNotFound } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { formatMebibytes } from '../../meta/quantity.ts';
+import type { Backend } from '../call.ts';
+import { storageLimitsKey } from '../objects/keys.ts';
+
+/** The marker is written last, so a server that dies midway leaves the rest to the next one. */
+export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
+  const { store, cache, kinds, objects, storage, logger } = backend;
+  const served = kinds.byPlural(names.Namespace.group, names.Namespace.version, names.Namespace.plural);
+  if (!served || (await store.get(storageLimitsKey)).kv) return;
+  for (const namespace of cache.kind(names.Namespace).keys) {
+    const needed = 2 * cache.namespaceSizes.objectBytes(namespace);
+    if (needed <= storage.limitOf(namespace)) continue;
+    const limit = formatMebibytes(needed);
+    await objects
+      .change(
+        served.kind,
+        namespace,
+        (current) => ({ type: 'put', object: withLimit(current.parse(), limit) }),
+        { dryRun: false },
+      )
+      .catch(undefinedIfNotFound);
+    logger.warn({ namespace, limit }, 'raised the storage limit of a namespace that was already large');
+  }
+  await store.transact({
+    compares: [],
+    operations: [{ type: 'put', key: storageLimitsKey, value: Buffer.alloc(0) }],
+  });
+}
+
+/** A limit that an administrator has set stays. */
+function withLimit(namespace: AnyObject, limit: string): AnyObject {
+  const annotations = { [storageLimitAnnotation]: limit, ...namespace.metadata.annotations };
+  return { ...namespace, metadata: { ...namespace.metadata, annotations } };
+}

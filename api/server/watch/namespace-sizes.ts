@@ -1,0 +1,48 @@
+/** How many bytes the objects of each namespace take, kept current by the events of the watch cache. */
+import { names } from '../../kinds/names.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
+import { kindId } from '../objects/keys.ts';
+import type { KindCache } from './kind-cache.ts';
+
+const eventKind = kindId(names.Event);
+
+export class NamespaceSizes {
+  readonly #objects = new Map<string, number>();
+  readonly #events = new Map<string, number>();
+
+  /** Without events. */
+  objectBytes(namespace: string): number {
+    return this.#objects.get(namespace) ?? 0;
+  }
+
+  eventBytes(namespace: string): number {
+    return this.#events.get(namespace) ?? 0;
+  }
+
+  /** Counts the objects of a kind from now on. Its cache must still be empty. */
+  follow(id: string, cache: KindCache): void {
+    const sizes = id === eventKind ? this.#events : this.#objects;
+    cache.subscribe({
+      onEvent: ({ type, object, previous }) =>
+        add(sizes, object, (type === 'DELETED' ? 0 : object.bytes.length) - (previous?.bytes.length ?? 0)),
+      onReset: () => {
+        for (const object of cache.list()) add(sizes, object, object.bytes.length);
+      },
+    });
+  }
+
+  /** Call before the caches of all kinds are reset. */
+  clear(): void {
+    this.#objects.clear();
+    this.#events.clear();
+  }
+}
+
+function add(sizes: Map<string, number>, { key }: CachedObject, bytes: number): void {
+  const slash = key.indexOf('/');
+  if (slash < 0) return;
+  const namespace = key.slice(0, slash);
+  const total = (sizes.get(namespace) ?? 0) + bytes;
+  if (total === 0) sizes.delete(namespace);
+  else sizes.set(namespace, total);
+}
