@@ -13,6 +13,18 @@ const store: CommandFlag = {
 };
 const agent: CommandFlag = { flags: '--agent', description: 'run tasks on this machine too (default)' };
 
+const apiServerFlags: readonly CommandFlag[] = [
+  {
+    flags: '--audit-policy-file <file>',
+    description: 'which requests the API server writes to its audit log: a Kubernetes audit Policy',
+  },
+  {
+    flags: '--apiserver-flag <flag>',
+    description: 'set a limit of the API server, such as namespace-storage-limit=2Gi; may be repeated',
+    repeatable: true,
+  },
+];
+
 export const localClusterRows: readonly CommandRow[] = [
   {
     name: 'up',
@@ -70,6 +82,7 @@ export const localClusterRows: readonly CommandRow[] = [
         flags: '--monitoring',
         description: 'run Prometheus and Alertmanager as jobs, with alerts for all of the cluster',
       },
+      ...apiServerFlags,
       {
         flags: '--agent-flag <flag>',
         description: 'pass a flag to every node agent, such as cpu-policy=static; may be repeated',
@@ -161,6 +174,7 @@ export const machineRows: readonly CommandRow[] = [
           'after a majority of the servers is lost for good: continue with this one as the only etcd member',
       },
       store,
+      ...apiServerFlags,
       ...machineFlags,
       ...directoryFlags,
     ],
@@ -184,6 +198,7 @@ export const machineRows: readonly CommandRow[] = [
       agent,
       { flags: '--no-agent', description: 'run none, as a server' },
       { flags: '--port <number>', description: 'of a server: port of the API server (default 6443)' },
+      ...apiServerFlags,
       ...machineFlags,
       ...directoryFlags,
     ],

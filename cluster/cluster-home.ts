@@ -15,12 +15,14 @@
  * Invariant: nothing of a cluster is kept anywhere else, but for runtime state that must not outlive a
  * reboot, which is under `runDirectory`.
  */
+
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
 import { dnsLabelError } from '../api/meta/names.ts';
 import { type ClusterNames, clusterNames } from '../cli/local-cluster-name.ts';
+import type { ApiServerSettings } from './api-server-settings.ts';
 import type { Bridge } from './machine/network.ts';
 import type { Driver } from './options.ts';
 
@@ -55,7 +57,7 @@ export interface EtcdMember {
   peerPort: number;
 }
 
-export interface ClusterRecord {
+export interface ClusterRecord extends ApiServerSettings {
   name: string;
   /** Store URL for the API server. */
   store: string;

@@ -1,6 +1,8 @@
 /** The processes of a cluster: what each is started with. Pure: record in, command lines out. */
+
 import { join } from 'node:path';
 import { defaultScheduler } from '../api/kinds/names.ts';
+import { apiServerSettingsArgs } from './api-server-settings.ts';
 import { kubeconfigOf, nodePki } from './certificates.ts';
 import type { ClusterHome, ClusterRecord, EtcdMember, NodeRecord } from './cluster-home.ts';
 import { balancerAddresses, namespacePath } from './machine/network.ts';
@@ -153,6 +155,7 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
     ...(serviceRanges.length > 0 ? ['--service-cidr', serviceRanges.join(',')] : []),
     ...['--pki-dir', home.pki],
     ...['--audit-log', join(home.logs, 'audit.log')],
+    ...apiServerSettingsArgs(record),
   ];
 }
 

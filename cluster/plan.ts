@@ -2,6 +2,7 @@
  * What a cluster is to look like: options and what is remembered in, ClusterRecord out. What a cluster
  * already has (ports, addresses, members) is kept, so that `up` can be repeated.
  */
+
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
@@ -10,6 +11,7 @@ import { chosen } from '../controllers/chosen.ts';
 import { parseFlags } from '../nodeagent/flags.ts';
 import { pluginSets } from '../scheduler/core/profile.ts';
 import { chooseProfile } from '../scheduler/profile-choice.ts';
+import { type ApiServerOptions, checkApiServerSettings, planApiServer } from './api-server-settings.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -32,7 +34,7 @@ const defaultMesosPort = 5050;
 export interface Plan {
   home: ClusterHome;
   known: ClusterRecord | undefined;
-  options: UpOptions;
+  options: UpOptions & ApiServerOptions;
   /** Whether nodes can have network namespaces of their own. */
   namespaces: boolean;
   driver: Driver;
@@ -68,6 +70,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     ...(serviceRange ? { serviceRange } : {}),
     driver: known?.nodes.length ? known.driver : plan.driver,
     schedulers: options.scheduler ? await schedulersOf(options.scheduler) : (known?.schedulers ?? {}),
+    ...planApiServer(options, known),
     agentFlags: options.agentFlag ?? known?.agentFlags ?? [],
     controllers: await controllersOf(options.controllers ?? known?.controllers ?? '*'),
     mounts: options.mount?.map(mountOf) ?? known?.mounts ?? [],
@@ -77,6 +80,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
   };
   // What agents would refuse is refused before anything changes.
   for (const node of nodes) parseFlags(agentArgs(home, record, node));
+  await checkApiServerSettings(record);
   return record;
 }
 

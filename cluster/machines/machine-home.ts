@@ -7,8 +7,10 @@
  *
  * This room: clusters on several machines, one command a machine (docs/design/0024).
  */
+
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import type { ApiServerSettings } from '../api-server-settings.ts';
 import type { ClusterRecord, SupervisedHome } from '../cluster-home.ts';
 import { readJson } from '../cluster-home.ts';
 import type { DirectoryFlags, Driver } from '../options.ts';
@@ -33,7 +35,7 @@ export interface MachineRecord {
   kubeconfigs?: string[];
 }
 
-export interface ServerRecord extends Pick<ClusterRecord, 'store'> {
+export interface ServerRecord extends Pick<ClusterRecord, 'store'>, ApiServerSettings {
   port: number;
   /** Further names and addresses of the API server. */
   names: string[];

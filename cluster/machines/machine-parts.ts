@@ -1,8 +1,10 @@
 /** The processes of one machine of a cluster: what each is started with. Pure: machine.json in, command lines out. */
+
 import { join } from 'node:path';
 import { defaultServiceCidr } from '../../api/server/upkeep/kubernetes-service-names.ts';
 import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { memberArgs } from '../members/store-member.ts';
 import { type Installation, type Part, type Program, processOf } from '../parts.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
@@ -97,6 +99,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
     ...(services === defaultServiceCidr ? [] : ['--service-cidr', services]),
     ...['--pki-dir', home.pki],
     ...['--audit-log', join(home.logs, 'audit.log')],
+    ...apiServerSettingsArgs(server),
     ...['--dashboard-socket', dashboardSocket],
   ];
   return [

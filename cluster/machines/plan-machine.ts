@@ -2,6 +2,7 @@
  * What this machine is to be: from what it is already, the flags of a command, and what its network says. Pure. What is not
  * said again stays as it was.
  */
+
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../api/kinds/resources.ts';
@@ -10,6 +11,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { canonicalAddress, familyNames, familyOf } from '../../api/meta/ip-address.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { type ApiServerOptions, planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../members/store-member.ts';
 import type { MachineFlags, ServerFlags } from '../options.ts';
 import { usualClusterName } from './cluster-name.ts';
@@ -28,7 +30,7 @@ export const usualServerPort = 6443;
 /** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
 export function planServer(
   known: MachineRecord | undefined,
-  options: ServerFlags,
+  options: ServerFlags & ApiServerOptions,
   { home, facts }: { home: MachineHome; facts: MachineFacts },
 ): MachineRecord {
   if (known && !known.server)
@@ -51,7 +53,7 @@ export function planServer(
   return {
     cluster,
     ...own.place,
-    server: { port, names, ...kept },
+    server: { port, names, ...kept, ...planApiServer(options, known?.server) },
     ...(hasAgent ? { agent: own.agent } : {}),
     ...(known?.release ? { release: known.release } : {}),
     ...(known?.kubeconfigs ? { kubeconfigs: known.kubeconfigs } : {}),

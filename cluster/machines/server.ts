@@ -15,6 +15,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
+import { checkApiServerSettings } from '../api-server-settings.ts';
 import { writeJson } from '../cluster-home.ts';
 import { isPortFree } from '../machine/ports.ts';
 import { isAlive } from '../machine/process-identity.ts';
@@ -160,6 +161,7 @@ export async function prepareServer(
   { home, isRoot, installPackages }: Pick<MachineContext, 'home' | 'isRoot' | 'installPackages'>,
 ): Promise<void> {
   if (machine.agent) parseFlags(agentArgs(home, machine, isRoot));
+  await checkApiServerSettings(machine.server ?? {});
   await refuseTakenPort(home, machine);
   await installPackages(packagesOf(machine));
 }

@@ -1,0 +1,70 @@
+/** What a user can configure of the API server through `gantry up`, `gantry server` and `gantry join --server`. */
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { ApiError, messageOf } from '../api/meta/api-error.ts';
+
+export interface ApiServerOptions {
+  /** '' returns to the default policy. */
+  auditPolicyFile?: string;
+  /** Without the dashes: `namespace-storage-limit=2Gi`. '' removes the earlier ones. */
+  apiserverFlag?: string[];
+}
+
+/** As the record of a cluster or a machine remembers them. */
+export interface ApiServerSettings {
+  /** Absolute. */
+  auditPolicyFile?: string | undefined;
+  apiServerFlags?: string[] | undefined;
+}
+
+/** A setting that the options do not mention stays as it was. */
+export function planApiServer(options: ApiServerOptions, known: ApiServerSettings = {}): ApiServerSettings {
+  const file = options.auditPolicyFile ?? known.auditPolicyFile;
+  const flags = options.apiserverFlag?.filter((flag) => flag !== '') ?? known.apiServerFlags;
+  return {
+    auditPolicyFile: file ? resolve(file) : undefined,
+    apiServerFlags: flags?.length ? flags : undefined,
+  };
+}
+
+export function apiServerSettingsArgs({ auditPolicyFile, apiServerFlags = [] }: ApiServerSettings): string[] {
+  return [
+    ...(auditPolicyFile === undefined ? [] : ['--audit-policy-file', auditPolicyFile]),
+    ...apiServerFlags.map((flag) => `--${flag}`),
+  ];
+}
+
+/** Rejects what the API server would not start with, before the running one is stopped. Throws ApiError BadRequest. */
+export async function checkApiServerSettings({
+  auditPolicyFile,
+  apiServerFlags,
+}: ApiServerSettings): Promise<void> {
+  if (auditPolicyFile !== undefined) await checkAuditPolicy(auditPolicyFile);
+  if (apiServerFlags !== undefined) await checkFlags(apiServerFlags);
+}
+
+// Both load the server's code on demand: it would slow down every other command.
+
+async function checkAuditPolicy(file: string): Promise<void> {
+  const content = await readFile(file, 'utf8').catch((error: unknown) => {
+    const advice = "name another file, or pass --audit-policy-file '' for the default policy";
+    throw new ApiError('BadRequest', `cannot read the audit policy: ${messageOf(error)}; ${advice}`);
+  });
+  const { parseAuditPolicy } = await import('../api/server/access/audit-policy.ts');
+  await parseAuditPolicy(content, file);
+}
+
+async function checkFlags(flags: readonly string[]): Promise<void> {
+  const { limitFlags, limitsOf } = await import('../api/server/limit-flags.ts');
+  const given = new Map<string, string>();
+  for (const flag of flags) {
+    const [name = '', value] = flag.split(/=(.*)/s);
+    if (value === undefined || !limitFlags.some((known) => known === name))
+      throw new ApiError(
+        'BadRequest',
+        `--apiserver-flag ${JSON.stringify(flag)} must be NAME=VALUE with one of these names: ${limitFlags.join(', ')}`,
+      );
+    given.set(name, value);
+  }
+  limitsOf((name) => given.get(name));
+}
