@@ -164,6 +164,18 @@ describe('configJson', () => {
     expect(binds({ root: { from: 'host' } }).every(({ options }) => options.includes('ro'))).toBe(true);
   });
 
+  it("masks private files of the node, but not the task's own files at the same paths", () => {
+    const privatePaths = ['/usr/local/etc/site.key', '/usr/local/app/secrets', '/usr/local/apple'];
+    const mounts = [{ source: '/v/app', destination: '/usr/local/app', readOnly: true }];
+    const maskedIn = (root: ContainerSpec['root']): string[] => {
+      const surroundings = { host: { ...host, privatePaths }, rootPath: '/b/merged' };
+      const { linux } = configJson({ ...spec, root, mounts }, surroundings) as Config;
+      return linux.maskedPaths.filter((path) => path.startsWith('/usr'));
+    };
+    expect(maskedIn({ from: 'host' })).toEqual(['/usr/local/etc/site.key', '/usr/local/apple']);
+    expect(maskedIn(spec.root)).toEqual([]);
+  });
+
   it('drops privileges', () => {
     const { process, linux } = config();
     expect(process.noNewPrivileges).toBe(true);

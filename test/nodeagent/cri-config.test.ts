@@ -109,6 +109,13 @@ describe('what an engine is told', () => {
       { hostPath: '/v/ssl', containerPath: '/etc/ssl', readonly: false },
     ]);
   });
+
+  it("mounts none of the node's files inside a volume of the task", () => {
+    const mounts = [{ source: '/v/ssl', destination: '/etc/ssl', readOnly: true }];
+    expect(config({ mounts }, { host: { ...host, hostPaths: ['/etc/ssl/certs'] } }).mounts).toEqual([
+      { hostPath: '/v/ssl', containerPath: '/etc/ssl', readonly: true },
+    ]);
+  });
 });
 
 describe('an engine that was there before', () => {

@@ -3,7 +3,7 @@
 import { basename, dirname, join } from 'node:path';
 import type { ContainerEdits } from '../../pools/cdi-spec.ts';
 import { type ContainerLimits, cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
-import { maskedPaths, nodeMounts, readonlyPaths, usualSecurity } from '../oci/config-json.ts';
+import { maskedPathsOf, nodeMounts, readonlyPaths, usualSecurity } from '../oci/config-json.ts';
 import type { HostFacts } from '../oci/host-facts.ts';
 import type { ContainerSpec } from '../runtime.ts';
 import {
@@ -105,7 +105,7 @@ export function containerConfig(
     tty: terminal,
     linux: {
       resources: linuxResources(spec.limits, host),
-      securityContext: securityOf(spec, seccompFile, processesOf),
+      securityContext: securityOf(spec, { host, seccompFile, processesOf }),
     },
   };
 }
@@ -129,8 +129,7 @@ export function linuxResources(
 
 function securityOf(
   spec: ContainerSpec,
-  seccompFile: string | undefined,
-  processesOf: string | undefined,
+  { host, seccompFile, processesOf }: Pick<ContainerParts, 'host' | 'seccompFile' | 'processesOf'>,
 ): ContainerConfig['linux']['securityContext'] {
   const { capabilities, noNewPrivileges, privileged, masked, groups } = spec.security ?? usualSecurity;
   return {
@@ -151,7 +150,7 @@ function securityOf(
     readonlyRootfs: spec.readOnlyRoot,
     supplementalGroups: groups,
     noNewPrivs: noNewPrivileges,
-    maskedPaths: masked ? maskedPaths : [],
+    maskedPaths: masked ? maskedPathsOf(spec, host) : [],
     readonlyPaths: masked ? readonlyPaths : [],
     seccomp:
       seccompFile === undefined
@@ -169,9 +168,7 @@ function mountsOf(spec: ContainerSpec, host: HostFacts): ContainerConfig['mounts
     readonly: readOnly,
   }));
   return [
-    ...nodeMounts(spec, host)
-      .filter((path) => !own.some(({ containerPath }) => containerPath === path))
-      .map((path) => ({ hostPath: path, containerPath: path, readonly: true })),
+    ...nodeMounts(spec, host).map((path) => ({ hostPath: path, containerPath: path, readonly: true })),
     ...own,
     ...edits.map(({ hostPath, containerPath, options = ['ro'] }) => ({
       hostPath,

@@ -22,7 +22,7 @@ import type { ContainerLimits } from '../../task/limits.ts';
 import { mountsBelow } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
 import { usualSecurity } from '../oci/config-json.ts';
-import { type HostFacts, readHostFacts } from '../oci/host-facts.ts';
+import { type HostFacts, readHostFacts, withPrivatePaths } from '../oci/host-facts.ts';
 import { chosenSeccomp } from '../oci/seccomp-choice.ts';
 import { signalProcess } from '../process-id.ts';
 import {
@@ -89,7 +89,7 @@ export class CriRuntime implements Runtime {
     const directory = this.#directory(spec.cid);
     await mkdir(directory, { recursive: true, mode: 0o711 });
     await mkdir(dirname(spec.logPath), { recursive: true, mode: 0o700 });
-    const host = await this.#hostFacts();
+    const host = withPrivatePaths(await this.#hostFacts(), spec.root);
     const place = { host, directory: join(this.#options.rootDirectory, 'seccomp') };
     const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, place);
     if (seccomp && 'reason' in seccomp) return seccomp;

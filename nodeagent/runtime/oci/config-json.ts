@@ -6,10 +6,11 @@ import type { BindMount, ContainerSpec } from '../runtime.ts';
 import type { DeviceParts, Mount } from './device-edits.ts';
 import type { HostFacts } from './host-facts.ts';
 import { userRangeSize } from './id-mapping.ts';
+import { isAtOrBelow } from './node-files.ts';
 import type { SeccompProfile } from './seccomp-profile.ts';
 
 /** Docker's lists. */
-export const maskedPaths = [
+const maskedPaths = [
   '/proc/acpi',
   '/proc/asound',
   '/proc/kcore',
@@ -82,7 +83,7 @@ export function configJson(
         ...linuxResources(spec.limits, host),
         devices: [{ allow: privileged, access: 'rwm' }, ...devices.rules],
       },
-      ...(masked ? { maskedPaths, readonlyPaths } : {}),
+      ...(masked ? { maskedPaths: maskedPathsOf(spec, host), readonlyPaths } : {}),
       ...(seccomp ? { seccomp } : {}),
     },
   };
@@ -180,8 +181,18 @@ function taskMount({ source, destination, readOnly }: BindMount): Mount {
 }
 
 /** The node's own files that a container sees, at the same paths. */
-export function nodeMounts({ root }: ContainerSpec, { hostPaths }: HostFacts): string[] {
-  return root.from === 'host' ? hostPaths : [];
+export function nodeMounts(spec: ContainerSpec, { hostPaths }: HostFacts): string[] {
+  return uncovered(spec, hostPaths);
+}
+
+export function maskedPathsOf(spec: ContainerSpec, { privatePaths = [] }: HostFacts): string[] {
+  return [...maskedPaths, ...uncovered(spec, privatePaths)];
+}
+
+/** Of paths of the node, those that the container would see: its own mounts replace what is at or below them. */
+function uncovered({ root, mounts }: ContainerSpec, paths: readonly string[]): string[] {
+  if (root.from !== 'host') return [];
+  return paths.filter((path) => !mounts.some(({ destination }) => isAtOrBelow(path, destination)));
 }
 
 function bindMounts(spec: ContainerSpec, host: HostFacts): Mount[] {

@@ -2,6 +2,8 @@
 import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
 import { limitsSwap } from '../../cgroup/group-files.ts';
+import type { ContainerRoot } from '../runtime.ts';
+import { findPrivatePaths, hostMounts } from './node-files.ts';
 
 /** What this host allows; read once by the driver. */
 export interface HostFacts {
@@ -11,22 +13,14 @@ export interface HostFacts {
   minOomScoreAdj: number;
   /** Those of `hostMounts` that exist, and what an engine has to be told of below them. */
   hostPaths: string[];
+  /** Files and directories within them that are masked. */
+  privatePaths?: string[];
   /** Whether swap can be limited: some kernels keep no account of it. */
   limitsSwap: boolean;
   /** What this agent may give on, with the prefix CAP_. */
   capabilities: readonly string[];
   architecture: NodeJS.Architecture;
 }
-
-/** What a container without an image sees of the host, read-only. */
-export const hostMounts = [
-  '/usr',
-  '/etc/ssl',
-  '/etc/alternatives',
-  '/etc/ld.so.cache',
-  '/etc/nsswitch.conf',
-  '/etc/localtime',
-];
 
 const capSysResource = 24n;
 
@@ -50,6 +44,11 @@ export async function readHostFacts(): Promise<HostFacts> {
     limitsSwap: limitsSwap(),
     hostPaths: paths.filter((path) => path !== undefined),
   };
+}
+
+/** For one container. Files come and go, so they are searched for again each time. */
+export function withPrivatePaths(host: HostFacts, root: ContainerRoot): HostFacts {
+  return root.from === 'host' ? { ...host, privatePaths: findPrivatePaths() } : host;
 }
 
 function existing(path: string): Promise<string | undefined> {

@@ -42,7 +42,7 @@ import { deviceParts } from './device-edits.ts';
 import { readExecFifo } from './exec-fifo.ts';
 import { runcExec } from './exec-line.ts';
 import { ExecProcess } from './exec-process.ts';
-import { type HostFacts, readHostFacts } from './host-facts.ts';
+import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
 import { ProcessHolders } from './process-holders.ts';
 import { makeFiles, type RootPlaces } from './root-filesystem.ts';
@@ -96,7 +96,7 @@ export class OciRuntime implements Runtime {
     const { root } = spec;
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
     const { mounts, ...files } = await makeFiles({ root, mounts: wanted }, places);
-    const host = await this.#hostFacts();
+    const host = withPrivatePaths(await this.#hostFacts(), spec.root);
     const directory = this.#options.seccompDirectory;
     const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;

@@ -1,0 +1,73 @@
+/**
+ * The files of the node that a container without an image sees, in the drivers oci and cri. Such a container usually runs as the
+ * node's root, so file modes do not protect anything: what is private is either not mounted, or masked.
+ */
+import { lstatSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** Mounted read-only at the same paths. Of /etc/ssl only the trust store: private keys are kept beside it. */
+export const hostMounts = [
+  '/usr',
+  '/etc/ssl/certs',
+  '/etc/ssl/cert.pem',
+  '/etc/ssl/ca-bundle.pem',
+  '/etc/ssl/openssl.cnf',
+  '/etc/alternatives',
+  '/etc/ld.so.cache',
+  '/etc/nsswitch.conf',
+  '/etc/localtime',
+];
+
+export interface SearchRoot {
+  path: string;
+  /** Levels below `path` that are searched. */
+  depth: number;
+}
+
+/**
+ * Where administrators put keys and configuration within the mounts. The rest of /usr holds packaged software, and takes
+ * seconds to search.
+ */
+const searchRoots: readonly SearchRoot[] = [
+  { path: '/usr', depth: 1 },
+  { path: '/usr/local', depth: 2 },
+  ...['/etc/ssl/certs', '/usr/etc', '/usr/lib/ssl', '/usr/local/etc', '/usr/local/ssl', '/usr/share/ssl'].map(
+    (path) => ({ path, depth: Number.POSITIVE_INFINITY }),
+  ),
+];
+
+/**
+ * Files and directories that an ordinary user of the node cannot read, without those inside such a directory. Synchronous: it runs
+ * at each container start, and its few hundred system calls cost less than waiting for a thread.
+ */
+export function findPrivatePaths(roots: readonly SearchRoot[] = searchRoots): string[] {
+  const found = [...new Set(roots.flatMap(({ path, depth }) => privatePathsIn(path, depth)))];
+  return found.filter((path) => !found.some((other) => other !== path && isAtOrBelow(path, other)));
+}
+
+function privatePathsIn(directory: string, depth: number): string[] {
+  if (depth === 0) return [];
+  return entriesOf(directory).flatMap((name) => {
+    const path = join(directory, name);
+    const stats = lstatSync(path, { throwIfNoEntry: false });
+    if (!stats) return [];
+    const needed = stats.isDirectory() ? 0o005 : 0o004;
+    if ((stats.mode & needed) !== needed) return [path];
+    return stats.isDirectory() ? privatePathsIn(path, depth - 1) : [];
+  });
+}
+
+/** Without symbolic links: the container resolves them in its own root. */
+function entriesOf(directory: string): string[] {
+  try {
+    const entries = readdirSync(directory, { withFileTypes: true });
+    return entries.filter((entry) => !entry.isSymbolicLink()).map(({ name }) => name);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return [];
+    throw error;
+  }
+}
+
+export function isAtOrBelow(path: string, directory: string): boolean {
+  return `${path}/`.startsWith(join(directory, '/'));
+}
