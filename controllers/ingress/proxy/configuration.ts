@@ -126,12 +126,17 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
   ].join('');
 }
 
+/**
+ * `noreuseport`: with SO_REUSEPORT, any process of the node's root, such as a task without an image, could listen on the same port and
+ * receive the requests of all namespaces. Reloads do not need it, as new workers inherit the listening sockets.
+ */
 const settings = (place: Place, generation: string, paths = pathsIn(place)): string => `global
   description ${generation}
   log stdout format raw local0 info
   stats socket ${paths.worker} mode 600 level admin
 ${place.user === undefined ? '' : `  uid ${place.user}\n  gid ${place.user}\n`}  expose-experimental-directives
   mworker-max-reloads 50
+  noreuseport
   lua-load-per-thread ${paths.script}
   ssl-default-bind-options ssl-min-ver TLSv1.2
 

@@ -1,5 +1,6 @@
 /** What a real HAProxy does with our configuration, and what it takes to change it while it runs. */
 
+import { execFileSync } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import { connect } from 'node:net';
@@ -471,6 +472,14 @@ describe('without a reload', () => {
     expect(new Set(answers)).toEqual(new Set([200]));
     expect(proxy.driver.isMakeshift).toBe(false);
   });
+});
+
+it('no other process of the same user can listen on its ports with SO_REUSEPORT', () => {
+  const listen = `use Socket; socket(my $s, PF_INET, SOCK_STREAM, 0);
+    setsockopt($s, SOL_SOCKET, $_, 1) for SO_REUSEADDR, SO_REUSEPORT;
+    print bind($s, sockaddr_in($ARGV[0], INADDR_LOOPBACK)) && listen($s, 1) ? 'listens' : $!{EADDRINUSE} ? 'in use' : $!`;
+  for (const port of Object.values(proxy.ports))
+    expect(execFileSync('perl', ['-e', listen, String(port)], { encoding: 'utf8' })).toBe('in use');
 });
 
 it('names without a certificate get one that nobody has signed', async () => {
