@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
 import { sleep, systemClock } from '../../../api/meta/clock.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
@@ -474,6 +474,27 @@ describe.each([
     // The interface has no other name for a container on the node's network.
     expect(text.split('\n')[0]).toBe(`1 ${driver === 'cri' ? hostname() : 'web-0-0'}`);
     expect(text).toContain(from === 'host' ? 'refused' : 'wrote');
+    await runtime.delete(cid);
+  });
+
+  it("hides the node's private files, and shows its certificate authorities only without an image", async () => {
+    const modes = {
+      [`/etc/ssl/private/${marker}.key`]: 0o600,
+      [`/etc/ssl/certs/${marker}.key`]: 0o600,
+      [`/usr/local/etc/${marker}.key`]: 0o640,
+      [`/usr/local/etc/${marker}.conf`]: 0o644,
+    };
+    onTestFinished(() => {
+      for (const path of Object.keys(modes)) rmSync(path, { force: true });
+    });
+    for (const [path, mode] of Object.entries(modes)) writeFileSync(path, `${path}\n`, { mode });
+    const { cid } = await run(
+      `cat ${Object.keys(modes).join(' ')} 2>/dev/null; test -s /etc/ssl/certs/ca-certificates.crt && echo trust; echo end`,
+    );
+    await exitOf(cid);
+    expect(await logText(cid)).toBe(
+      from === 'host' ? `/usr/local/etc/${marker}.conf\ntrust\nend\n` : 'end\n',
+    );
     await runtime.delete(cid);
   });
 
