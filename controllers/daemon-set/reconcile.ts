@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import { jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
-import { writeJob } from '../workloads/owned.ts';
+import { keepJob } from '../workloads/owned.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { daemonSetStatus } from './status.ts';
@@ -22,7 +22,7 @@ export const daemonSetController = () =>
 
 async function reconcileDaemonSet(
   set: DaemonSet,
-  { cache, client, job, nodes, haveNetworks, podFacts }: WorkloadContext,
+  { cache, client, events, job, nodes, haveNetworks, podFacts }: WorkloadContext,
 ): Promise<DaemonSet['status'] | undefined> {
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
@@ -31,7 +31,7 @@ async function reconcileDaemonSet(
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
   const spec = wantedJobSpec(set, hash, { job, haveNetworks });
-  if (spec) await writeJob(set, { job, spec }, client);
+  if (spec) await keepJob(set, { job, spec }, { client, events });
   const facts = podFacts();
   const inUse = new Set([hash, ...facts.map(({ task }) => task.metadata.labels?.[revisionLabel])]);
   const unused = revisions.filter(({ metadata }) => !inUse.has(metadata.labels?.[revisionLabel]));

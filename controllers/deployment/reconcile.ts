@@ -7,7 +7,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { KeyMapping } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { createOwned, writeJob } from '../workloads/owned.ts';
+import { createOwned, keepJob } from '../workloads/owned.ts';
 import { countPods, sumOf } from '../workloads/pod-counts.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { wantedJobSpec } from './decide-job.ts';
@@ -54,7 +54,7 @@ async function reconcileDeployment(
   }
   const sized = { ...deployment, spec: { ...deployment.spec, replicas } };
   const spec = wantedJobSpec(sized, current, { job, haveNetworks });
-  if (spec) await writeJob(deployment, { job, spec }, client);
+  if (spec) await keepJob(deployment, { job, spec }, context);
   const versions = all.filter((set) => !earlier.includes(set));
   await keepVersions(deployment, { versions, current, revision, counts, job }, client);
   return deploymentStatus({

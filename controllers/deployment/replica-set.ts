@@ -7,7 +7,7 @@ import { Job, ReplicaSet, ReplicationController, type Resource } from '../../api
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../client/controller.ts';
 import { jobNamesOf, jobSpecOf, podHashLabel } from '../workloads/job-of.ts';
-import { writeJob } from '../workloads/owned.ts';
+import { keepJob } from '../workloads/owned.ts';
 import { countPods } from '../workloads/pod-counts.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { adoptersOf, adoptPods, endSurplus, withAdopted } from './adopted-pods.ts';
@@ -40,7 +40,7 @@ async function reconcileReplicas(
   set: Replicated,
   context: WorkloadContext,
 ): Promise<Replicated['status'] | undefined> {
-  const { cache, client, job, haveNetworks, podFacts } = context;
+  const { cache, job, haveNetworks, podFacts } = context;
   // What a Deployment has made has its pods from there.
   if (controllerOf(set) && !job) return undefined;
   if (!job && cache(Job).list(set.metadata.namespace).some(isLeftWith(set))) return undefined;
@@ -50,13 +50,13 @@ async function reconcileReplicas(
   const replicas = Math.max(0, wanted - adopted.length);
   const update = { minReadySeconds };
   if (!job)
-    await writeJob(
+    await keepJob(
       set,
       { job, spec: jobSpecOf({ workload: set, replicas, update, template, haveNetworks }) },
-      client,
+      context,
     );
   else if (job.spec.replicas !== replicas)
     // Its pods stay as they are when the template changes, as in Kubernetes.
-    await writeJob(set, { job, spec: { ...job.spec, replicas } }, client);
+    await keepJob(set, { job, spec: { ...job.spec, replicas } }, context);
   return replicaSetStatus(set, withAdopted(countPods(podFacts()), adopted), job);
 }

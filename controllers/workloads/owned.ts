@@ -26,7 +26,7 @@ export async function keepJob(
   }
 }
 
-export async function writeJob(
+async function writeJob(
   owner: KubeObject,
   { job, spec }: { job: Job | undefined; spec: NonNullable<Draft<Job>['spec']> },
   client: Client,
