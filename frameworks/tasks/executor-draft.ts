@@ -54,6 +54,7 @@ export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Tas
     },
     spec: {
       ...draft.spec,
+      hostNetwork: true,
       terminationGracePeriodSeconds: grace ? Math.ceil(grace.nanoseconds / 1e9) : defaultShutdownSeconds,
       executorOf: {
         framework: JSON.stringify(frameworkInfo(framework)),

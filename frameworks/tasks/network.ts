@@ -16,6 +16,11 @@ export function hasOwnNetwork({ docker, network_infos: networks = [] }: Containe
   return (docker?.network ?? 'HOST') !== 'HOST' || networks.some(({ name }) => name !== undefined);
 }
 
+/** Whether it relies on the network of its node. Another task gets its own where the namespace forbids host networking. */
+export function needsHostNetwork({ container, resources = [] }: TaskInfo): boolean {
+  return container?.docker?.network === 'HOST' || portsOf(resources).length > 0;
+}
+
 /** Whether it is to reach nobody. */
 export function isOffline(container: ContainerInfo | undefined): boolean {
   return container?.docker?.network === 'NONE';

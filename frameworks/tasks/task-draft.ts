@@ -15,7 +15,7 @@ import { type ContainerDraft, containerDraft } from './container-draft.ts';
 import { withParametersSaid } from './docker-parameters.ts';
 import { taskIdAnnotation } from './environment.ts';
 import { type Launch, LaunchError } from './launch.ts';
-import { hasOwnNetwork, isOffline } from './network.ts';
+import { hasOwnNetwork, isOffline, needsHostNetwork } from './network.ts';
 import { type Member, originAnnotations } from './origin.ts';
 import { memberSandbox, sandboxVolume } from './sandbox.ts';
 
@@ -95,7 +95,7 @@ function draftOf({ id, infos, parts, isIsolated, executor }: Parts, launch: Laun
       volumes: [{ name: sandboxVolume, emptyDir: {} }, ...parts.flatMap(({ volumes }) => volumes)],
       terminationGracePeriodSeconds: graceOf(infos),
       ...(deadline === undefined ? {} : { activeDeadlineSeconds: deadline }),
-      ...(isIsolated ? { hostNetwork: false } : {}),
+      ...(isIsolated || infos.some(needsHostNetwork) ? { hostNetwork: !isIsolated } : {}),
       ...(infos.some(({ container }) => isOffline(container)) ? { offline: true } : {}),
       ...(hostname ? { hostname } : {}),
     },

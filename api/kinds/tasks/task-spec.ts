@@ -153,7 +153,7 @@ export const templateSpecFields = {
   schedulerName: withDefault(text('Which scheduler places the task.'), defaultScheduler),
   hostNetwork: optional(
     choice(
-      'Default true: the task shares the address and the ports of its node. false: it has a network and an address of its own.',
+      'true: the task shares the address and the ports of its node. false: it has a network and an address of its own. Default: true, unless the namespace forbids host networking.',
     ),
   ),
   ...taskNameFields,

@@ -1,6 +1,6 @@
 /** The jobs an object is, or makes: what is refused to a job is refused to whatever would make one. */
 import { names } from '../../kinds/names.ts';
-import type { CronJob, Job, Workflow } from '../../kinds/resources.ts';
+import type { BatchCronJob, CronJob, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
@@ -41,4 +41,23 @@ export function taskSpecsOf(kind: string, object: AnyObject): TaskPlace[] {
     spec: spec.template.spec as TaskSpec,
     path: `${path}.template.spec`,
   }));
+}
+
+const templatedKinds = [
+  names.Deployment,
+  names.ReplicaSet,
+  names.ReplicationController,
+  names.StatefulSet,
+  names.DaemonSet,
+  names.BatchJob,
+].map(kindId);
+
+/** `kind`: of `kindId`. The pod template of one of Kubernetes' workloads, from which a controller makes a job. */
+export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskPlace[] {
+  const placeIn = (holder: unknown, path: string): TaskPlace[] => [
+    { spec: (holder as { template: { spec: TaskSpec } }).template.spec, path: `${path}.template.spec` },
+  ];
+  if (kind === kindId(names.BatchCronJob))
+    return placeIn((spec as unknown as BatchCronJob['spec']).jobTemplate.spec, 'spec.jobTemplate.spec');
+  return templatedKinds.includes(kind) ? placeIn(spec, 'spec') : [];
 }

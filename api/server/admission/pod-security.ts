@@ -1,70 +1,122 @@
 /**
- * The security level of a namespace, from Kubernetes' labels, kept by tasks and the templates of jobs:
- * `pod-security.kubernetes.io/enforce` refuses, `warn` tells the writer, `audit` the audit log. Runs for what is new or changed.
+ * Holds tasks, and the templates that they are made from, to the policy of their namespace (namespace-policy.ts): `enforce` refuses,
+ * `warn` tells the writer, `audit` notes it in the audit log. Only what is new or changed is checked, so running tasks are never affected.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
+import type { Task, TaskSpec } from '../../kinds/tasks/task.ts';
+import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { invalidError } from '../schema/field-errors.ts';
-import { taskSpecsOf } from './job-specs.ts';
-import { type SecurityLevel, securityLevels, securityViolations } from './security-level.ts';
+import { type TaskPlace, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import {
+  admitPolicyLabels,
+  forbidsHostNetwork,
+  type Labels,
+  type Rule,
+  rulesOf,
+  securityPrefix,
+} from './namespace-policy.ts';
 
-const prefix = 'pod-security.kubernetes.io';
-const modes = ['enforce', 'warn', 'audit'];
-/** Of namespaces that say nothing: whatever does not reach for its node runs (docs/design). */
-const defaultLevel: SecurityLevel = 'baseline';
+/** Of the tasks that a new label does not allow, how many a warning names. */
+const maxNamedTasks = 5;
 
-/** Throws ApiError Forbidden with the fields that are in the way, or Invalid for a level nobody knows. */
+/** Throws ApiError Forbidden or Invalid. Gives a new task its own network where the namespace forbids that of the node. */
 export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
-  if (kind === kindId(names.Namespace)) checkLevels(call, object);
-  const places = taskSpecsOf(kind, object);
-  if (places.length === 0 || (old && isDeepStrictEqual(taskSpecsOf(kind, old), places))) return;
-  const violationsOf = (level: SecurityLevel): Cause[] =>
-    places.flatMap((place) => securityViolations(level, place.spec, place.path));
-  const namespace = call.backend.cache.kind(names.Namespace).get(object.metadata.namespace ?? '');
-  const labels = namespace?.fact(labelsOf) ?? {};
-  const enforced = labels[`${prefix}/enforce`] ?? defaultLevel;
-  const violations = violationsOf(enforced as SecurityLevel);
-  if (violations.length > 0) throw refusal(call, object, { level: enforced, violations });
+  if (kind === kindId(names.Namespace)) {
+    admitPolicyLabels(call, object, old);
+    if (old) call.warnings.push(...existingTaskWarnings(call, object, old));
+    return;
+  }
+  const isTask = kind === kindId(names.Task);
+  const placesOf = (one: AnyObject): TaskPlace[] =>
+    isTask ? taskPlaces(one, old !== undefined) : [...taskSpecsOf(kind, one), ...workloadSpecsOf(kind, one)];
+  const places = placesOf(object);
+  if (places.length === 0 || (old && isDeepStrictEqual(placesOf(old), places))) return;
+  const { namespace = '' } = object.metadata;
+  const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(labelsOf) ?? {};
+  const broken = brokenRules(rulesOf(labels, 'enforce'), places);
+  // As in Kubernetes, its workloads are stored, and their pods are refused.
+  if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0) throw refusal(call, object, broken);
+  if (isTask && !old && forbidsHostNetwork(labels)) (object.spec ??= {})['hostNetwork'] ??= false;
 
-  const wouldViolate = (mode: 'warn' | 'audit'): string[] => {
-    const level = labels[`${prefix}/${mode}`] as SecurityLevel | undefined;
-    if (level === undefined) return [];
-    const said = ({ field, message }: Cause) => `would violate security level ${level}: ${field}: ${message}`;
-    return violationsOf(level).map(said);
-  };
-  call.warnings.push(...wouldViolate('warn'));
-  const audited = wouldViolate('audit');
-  if (audited.length > 0) call.audit.annotations[`${prefix}/audit-violations`] = audited.join('; ');
+  const warned = brokenRules(rulesOf(labels, 'warn'), places);
+  call.warnings.push(...describe(broken, 'no pods will be created, as they would violate'));
+  call.warnings.push(...describe(warned, 'would violate'));
+  const audited = describe(brokenRules(rulesOf(labels, 'audit'), places), 'would violate');
+  if (audited.length > 0) call.audit.annotations[`${securityPrefix}/audit-violations`] = audited.join('; ');
 }
 
-function labelsOf({ metadata: { labels = {} } }: AnyObject): Record<string, string> {
+/** None for a unit of a Reservation, which nodes never start. */
+function taskPlaces(task: AnyObject, isStored: boolean): TaskPlace[] {
+  const spec = task.spec as unknown as TaskSpec;
+  if (spec.reservation !== undefined) return [];
+  if (!isStored) return [{ spec, path: 'spec' }];
+  // These may change in a task that a later label does not allow: they give it no new rights.
+  const {
+    tolerations: _tolerations,
+    schedulingGates: _gates,
+    activeDeadlineSeconds: _deadline,
+    ...rest
+  } = spec;
+  // Only a new task gets its own network by default.
+  return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
+}
+
+function labelsOf({ metadata: { labels = {} } }: AnyObject): Labels {
   return labels;
+}
+
+interface BrokenRule {
+  rule: Rule;
+  causes: Cause[];
+}
+
+function brokenRules(rules: readonly Rule[], places: readonly TaskPlace[]): BrokenRule[] {
+  return rules
+    .map((rule) => ({ rule, causes: places.flatMap(rule.violations) }))
+    .filter(({ causes }) => causes.length > 0);
+}
+
+function describe(broken: readonly BrokenRule[], beginning: string): string[] {
+  return broken.flatMap(({ rule, causes }) =>
+    causes.map(({ field, message }) => `${beginning} ${rule.name}: ${field}: ${message}`),
+  );
 }
 
 function refusal(
   { served: { kind }, path: { namespace = '' } }: Call,
   { metadata: { name } }: AnyObject,
-  { level, violations }: { level: string; violations: Cause[] },
+  broken: readonly BrokenRule[],
 ): ApiError {
-  const list = violations.map(({ field, message }) => `${field}: ${message}`).join('; ');
+  const reasons = broken.map(({ rule, causes }) => {
+    const list = causes.map(({ field, message }) => `${field}: ${message}`).join('; ');
+    return `violates ${rule.name} of namespace ${JSON.stringify(namespace)}: ${list}. ${rule.advice}`;
+  });
   return new ApiError(
     'Forbidden',
-    `${kind.plural} ${JSON.stringify(name)} is forbidden: violates security level ${level} of namespace ${JSON.stringify(namespace)}: ${list}. The namespace's label ${prefix}/enforce chooses the level; privileged allows everything`,
-    { group: kind.group, kind: kind.plural, name, causes: violations },
+    `${kind.plural} ${JSON.stringify(name)} is forbidden: ${reasons.join('. It also ')}`,
+    { group: kind.group, kind: kind.plural, name, causes: broken.flatMap(({ causes }) => causes) },
   );
 }
 
-function checkLevels({ served }: Call, { metadata }: AnyObject): void {
-  const causes = modes.flatMap((mode): Cause[] => {
-    const value = metadata.labels?.[`${prefix}/${mode}`];
-    if (value === undefined || (securityLevels as readonly string[]).includes(value)) return [];
-    const message = `${JSON.stringify(value)} is not one of ${securityLevels.join(', ')}`;
-    return [{ field: `metadata.labels[${prefix}/${mode}]`, message, reason: 'FieldValueNotSupported' }];
-  });
-  if (causes.length > 0) throw invalidError(served.kind, metadata.name, causes);
+/** Tells an administrator who tightens a namespace which tasks the change does not reach. */
+function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyObject): string[] {
+  const [rules, before] = [rulesOf(labelsOf(namespace), 'enforce'), rulesOf(labelsOf(old), 'enforce')];
+  const added = rules.filter(
+    ({ name, advice }) => !before.some((one) => one.name === name && one.advice === advice),
+  );
+  if (added.length === 0) return [];
+  const violating = [...backend.cache.kind(names.Task).list({ namespace: namespace.metadata.name })]
+    .map((task) => task.parse())
+    .filter((task) => !isTerminal((task as unknown as Task).status.phase))
+    .filter((task) => brokenRules(added, taskPlaces(task, true)).length > 0)
+    .map(({ metadata }) => metadata.name);
+  if (violating.length === 0) return [];
+  const more = violating.length > maxNamedTasks ? ` and ${violating.length - maxNamedTasks} more` : '';
+  const list = `${violating.slice(0, maxNamedTasks).join(', ')}${more}`;
+  return [`existing tasks violate the new policy, and keep running until they are replaced: ${list}`];
 }

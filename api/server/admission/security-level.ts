@@ -1,9 +1,9 @@
 /**
  * Kubernetes' Pod Security Standards for tasks: what each level refuses, with the field that is in the way. Pure.
  *
- * Two things are different here, and said in docs/design: tasks share the network of their node unless they ask
- * for one of their own, so no level refuses that; and what `restricted` wants written in Kubernetes (no privilege
- * escalation, a seccomp profile) is what a task gets here when it says nothing.
+ * Two things differ from Kubernetes (docs/design/0007). Tasks share the network of their node by default, so `baseline` allows
+ * that, and only `restricted` or a label forbids it. And what `restricted` wants written in Kubernetes (no privilege escalation,
+ * a seccomp profile) is what a task gets here when it says nothing.
  */
 import { capabilityName } from '../../kinds/tasks/linux-names.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
@@ -15,7 +15,7 @@ export type SecurityLevel = (typeof securityLevels)[number];
 
 type Spec = Pick<
   TaskSpec,
-  'containers' | 'initContainers' | 'ephemeralContainers' | 'securityContext' | 'volumes'
+  'containers' | 'initContainers' | 'ephemeralContainers' | 'securityContext' | 'volumes' | 'hostNetwork'
 >;
 
 /** What baseline lets a container add. */
@@ -47,6 +47,29 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
       ...(restricted ? restrictedViolations(container, spec, `${field}.securityContext`) : []),
     ]),
   ];
+}
+
+/** A fixed `hostPort` counts too: it redirects that port of the node to the task, whatever listens there. */
+export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
+  const ports = containersOf(spec, path).flatMap(([{ ports = [] }, field]) =>
+    ports.flatMap(({ hostPort }, index) =>
+      hostPort
+        ? [
+            violation(
+              `${field}.ports[${index}].hostPort`,
+              `must not be ${hostPort}; use a Service, or 0 for any free port`,
+            ),
+          ]
+        : [],
+    ),
+  );
+  return [...(spec.hostNetwork ? [violation(`${path}.hostNetwork`, 'must not be true')] : []), ...ports];
+}
+
+export function imagelessViolations(spec: Spec, path: string): Cause[] {
+  return containersOf(spec, path).flatMap(([{ image }, field]) =>
+    image ? [] : [violation(`${field}.image`, 'is required')],
+  );
 }
 
 function containersOf(spec: Spec, path: string): [Container, string][] {

@@ -58,6 +58,17 @@ describe('a task of Mesos', () => {
     ],
   ])('runs %s', (_, changes, expected) => expect(main(changes)).toMatchObject(expected));
 
+  it('asks for the network of its node only where it relies on it', () => {
+    const hostNetworkOf = (changes: Partial<TaskInfo>) =>
+      taskDraft(info(changes), launch()).spec?.hostNetwork;
+    const ranges = { range: [{ begin: 31000, end: 31000 }] };
+    expect(hostNetworkOf({})).toBeUndefined();
+    expect(hostNetworkOf({ resources: [{ name: 'ports', type: 'RANGES', ranges }] })).toBe(true);
+    expect(hostNetworkOf({ container: { ...redis, docker: { image: 'redis', network: 'HOST' } } })).toBe(
+      true,
+    );
+  });
+
   it("follows options of Docker's that mean something here", () => {
     const parameters = Object.entries({
       env: 'COLOUR=red=1',

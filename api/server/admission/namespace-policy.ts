@@ -1,0 +1,97 @@
+/** What the labels of a namespace allow its tasks, and who may change these labels (docs/security/pod-security.md). */
+import { queueLabel } from '../../kinds/jobs/job-labels.ts';
+import { names } from '../../kinds/names.ts';
+import type { Cause } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize, forbidden } from '../access/authorize.ts';
+import type { Call } from '../call.ts';
+import { invalidError } from '../schema/field-errors.ts';
+import type { User } from '../user.ts';
+import type { TaskPlace } from './job-specs.ts';
+import {
+  hostNetworkViolations,
+  imagelessViolations,
+  type SecurityLevel,
+  securityLevels,
+  securityViolations,
+} from './security-level.ts';
+
+export const securityPrefix = 'pod-security.kubernetes.io';
+const hostNetworkLabel = 'gantry.dev/host-network';
+const imagelessLabel = 'gantry.dev/imageless-tasks';
+
+export type Mode = 'enforce' | 'warn' | 'audit';
+export type Labels = Readonly<Record<string, string>>;
+
+const levelLabel = (mode: Mode): string => `${securityPrefix}/${mode}`;
+
+/** Of namespaces without a label: ordinary tasks run, privileged ones do not (docs/design/0007). */
+const defaultLevel: SecurityLevel = 'baseline';
+
+const labelValues = new Map<string, readonly string[]>([
+  ...(['enforce', 'warn', 'audit'] as const).map((mode) => [levelLabel(mode), securityLevels] as const),
+  [hostNetworkLabel, ['allow', 'forbid']],
+  [imagelessLabel, ['allow', 'forbid']],
+]);
+
+/** They confine the users of a namespace, so permission within the namespace is not enough to change them. */
+const protectedLabels = [levelLabel('enforce'), hostNetworkLabel, imagelessLabel, queueLabel];
+
+export interface Rule {
+  /** For messages: `security level baseline`. */
+  name: string;
+  /** What an administrator can do to allow it. */
+  advice: string;
+  violations: (place: TaskPlace) => Cause[];
+}
+
+export function forbidsHostNetwork(labels: Labels, mode: Mode = 'enforce'): boolean {
+  const said = labels[hostNetworkLabel];
+  return said === undefined ? labels[levelLabel(mode)] === 'restricted' : said === 'forbid';
+}
+
+/** The rules that a task must follow (`enforce`), or that are only reported. */
+export function rulesOf(labels: Labels, mode: Mode): Rule[] {
+  const isEnforced = mode === 'enforce';
+  const level = (labels[levelLabel(mode)] ?? (isEnforced ? defaultLevel : 'privileged')) as SecurityLevel;
+  const ofLevel = `security level ${level}`;
+  const rules: Rule[] = [
+    {
+      name: ofLevel,
+      advice: `The namespace's label ${levelLabel('enforce')} chooses the level; privileged allows everything`,
+      violations: ({ spec, path }) => securityViolations(level, spec, path),
+    },
+  ];
+  const isByLabel = labels[hostNetworkLabel] === 'forbid';
+  if (forbidsHostNetwork(labels, mode) && (isEnforced || !isByLabel))
+    rules.push({
+      name: isByLabel ? `label ${hostNetworkLabel}=forbid` : ofLevel,
+      advice: `An administrator can allow host networking with the namespace label ${hostNetworkLabel}=allow`,
+      violations: ({ spec, path }) => hostNetworkViolations(spec, path),
+    });
+  if (isEnforced && labels[imagelessLabel] === 'forbid')
+    rules.push({
+      name: `label ${imagelessLabel}=forbid`,
+      advice: 'Give every container an image, or ask an administrator to remove the label',
+      violations: ({ spec, path }) => imagelessViolations(spec, path),
+    });
+  return rules;
+}
+
+/** Of a namespace. Throws ApiError Invalid for an unknown value, Forbidden for a change by a user of that namespace alone. */
+export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: AnyObject): void {
+  const { name, labels = {} } = metadata;
+  const causes = [...labelValues].flatMap(([label, values]): Cause[] => {
+    const value = labels[label];
+    if (value === undefined || values.includes(value)) return [];
+    const message = `${JSON.stringify(value)} is not one of ${values.join(', ')}`;
+    return [{ field: `metadata.labels[${label}]`, message, reason: 'FieldValueNotSupported' }];
+  });
+  if (causes.length > 0) throw invalidError(call.served.kind, name, causes);
+  const changed = old && protectedLabels.find((label) => labels[label] !== old.metadata.labels?.[label]);
+  if (changed === undefined) return;
+  const { user, verb, backend } = call;
+  const asked = { user, verb, group: names.Namespace.group, resource: names.Namespace.plural, name };
+  if (!authorize(asked, { of: (who: User) => backend.grants.of(who) }).allowed)
+    throw forbidden(asked, `changing the label ${changed} needs this permission from a ClusterRoleBinding`);
+}
