@@ -5,6 +5,7 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
+import { forbidden, unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { flag, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
@@ -35,6 +36,24 @@ const priorityClassShape = objectShape(
 
 export type PriorityClass = Static<typeof priorityClassShape>;
 
+/** Annotation of a class, `true` or `false`: whether naming it needs the verb `use`. */
+const requireUseAnnotation = 'gantry.dev/require-use';
+
+/** By default the classes of the monitoring band, which preempt production. Never the class that a task gets without naming it. */
+export function needsPermission({ metadata, value, globalDefault }: PriorityClass): boolean {
+  if (globalDefault) return false;
+  const said = metadata.annotations?.[requireUseAnnotation];
+  return said === undefined ? bandOf(value) === 'monitoring' : said !== 'false';
+}
+
+function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
+  const said = metadata.annotations?.[requireUseAnnotation];
+  const field = `metadata.annotations[${requireUseAnnotation}]`;
+  if (said === undefined || said === 'false') return [];
+  if (said !== 'true') return [unsupported(field, said, ['true', 'false'])];
+  return globalDefault ? [forbidden(field, 'everybody may use the global default class')] : [];
+}
+
 export const priorityClassKind = defineKind<PriorityClass>({
   ...names.PriorityClass,
   description: 'A name for a priority.',
@@ -59,9 +78,11 @@ export const priorityClassKind = defineKind<PriorityClass>({
     },
   ],
   strategy: {
-    validate: ({ value }, old): Cause[] =>
-      old && old.value !== value
-        ? [{ field: 'value', message: 'field is immutable', reason: 'FieldValueForbidden' }]
-        : [],
+    validate: (priorityClass, old): Cause[] => [
+      ...(old && old.value !== priorityClass.value
+        ? [{ field: 'value', message: 'field is immutable', reason: 'FieldValueForbidden' as const }]
+        : []),
+      ...annotationCauses(priorityClass),
+    ],
   },
 });

@@ -36,6 +36,7 @@ import { admitOwners } from './owner-admission.ts';
 import { admitPastSettings } from './past-settings-use.ts';
 import { admitPod } from './pod-defaults.ts';
 import { admitSecurity } from './pod-security.ts';
+import { admitPriority } from './priority-use.ts';
 import { admitQueue } from './queue-use.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
@@ -59,6 +60,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitPastSettings(call, object, old);
     admitImages(call, object, old);
   }
+  admitPriority(call, object, old);
   if (kindId(served.kind) === kindId(names.Namespace)) keepContent(call, object, old);
   if (old && kindId(served.kind) === kindId(names.CustomResourceDefinition))
     warnOfDataLoss(call, object, old);
@@ -151,6 +153,10 @@ function admitTask(call: Call, task: AnyObject): void {
     ]);
   }
   admitAccount(call, task);
+  if (spec['priority'] !== undefined && spec['priority'] !== priorityClass.value)
+    call.warnings.push(
+      `spec.priority: ${spec['priority']} is replaced by ${priorityClass.value}, the value of PriorityClass ${JSON.stringify(className)}; set spec.priorityClassName instead`,
+    );
   spec['priorityClassName'] = className;
   spec['priority'] = priorityClass.value;
 }

@@ -1,0 +1,117 @@
+/**
+ * Who may use which PriorityClass. A task of a high class preempts the tasks of other namespaces, so its author needs the verb `use`
+ * on the class. Controllers create most tasks; the check is therefore made on every object that holds a template, for the user who
+ * writes it (docs/security/priority-and-quotas.md).
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { templatesOf } from '../../kinds/jobs/job-update.ts';
+import { needsPermission, type PriorityClass } from '../../kinds/jobs/priority-class.ts';
+import { names } from '../../kinds/names.ts';
+import type { Job, Reservation } from '../../kinds/resources.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { qualified } from '../objects/object-lifecycle.ts';
+import { componentNames } from '../user.ts';
+import { jobSpecsOf, workloadSpecsOf } from './job-specs.ts';
+
+interface ClassUse {
+  className: string | undefined;
+  /** The spec that has the field `priorityClassName`. */
+  path: string;
+  /** What would run at that priority, without the number of copies. */
+  content: unknown;
+}
+
+/** Throws ApiError Forbidden. An update is checked only for the templates that it adds or changes, so scaling needs no permission. */
+export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): void {
+  const { user, served, backend, path } = call;
+  const kind = kindId(served.kind);
+  const isTask = kind === kindId(names.Task);
+  // The priority of a task never changes.
+  if (user.name === componentNames.controllers || path.subresource === 'scale' || (isTask && old)) return;
+  for (const use of usesOf(kind, object)) {
+    const { className, content } = use;
+    if (className === undefined) continue;
+    const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
+    // A missing class may be created later with any value. A task that names one is refused as invalid.
+    if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
+    const isSame = (one: ClassUse): boolean =>
+      one.className === className && isDeepStrictEqual(one.content, content);
+    if (old && usesOf(kind, old).some(isSame)) continue;
+    throw refusal(call, object, { ...use, exists: isGuarded !== undefined });
+  }
+}
+
+function isGuardedClass(object: AnyObject): boolean {
+  return needsPermission(object as unknown as PriorityClass);
+}
+
+function mayUse({ user, backend, path: { namespace = '' } }: Call, name: string): boolean {
+  const { group, plural: resource } = names.PriorityClass;
+  return authorize({ user, verb: 'use', group, resource, name, namespace }, backend.grants).allowed;
+}
+
+function usesOf(kind: string, object: AnyObject): ClassUse[] {
+  switch (kind) {
+    case kindId(names.Task):
+      return [useIn(object.spec ?? {}, 'spec')];
+    case kindId(names.Reservation): {
+      const { count: _count, ...unit } = (object as unknown as Reservation).spec;
+      return [useIn(unit, 'spec')];
+    }
+    case kindId(names.ControllerRevision): {
+      // A StatefulSet creates the pods below its partition from an earlier revision.
+      const { data } = object as { data?: { spec?: { template?: { spec?: object } } } };
+      return [useIn(data?.spec?.template?.spec ?? {}, 'data.spec.template.spec')];
+    }
+    default:
+      return [
+        ...jobUses(kind, object),
+        ...workloadSpecsOf(kind, object).map(({ spec, path }) => useIn(spec, path)),
+      ];
+  }
+}
+
+function jobUses(kind: string, object: AnyObject): ClassUse[] {
+  const stable = kind === kindId(names.Job) ? (object as Partial<Job>).status?.stableTemplate : undefined;
+  return jobSpecsOf(kind, object).flatMap(({ spec, path }) =>
+    [
+      ...templatesOf(spec).map((one) => ({ ...one, path: one.path.replace('spec', path) })),
+      ...(stable ? [{ template: stable, path: 'status.stableTemplate' }] : []),
+    ].map(({ template, path: at }) =>
+      template.spec.priorityClassName === undefined
+        ? { className: spec.priorityClassName, path, content: template.spec }
+        : useIn(template.spec, `${at}.spec`),
+    ),
+  );
+}
+
+function useIn(spec: { priorityClassName?: unknown }, path: string): ClassUse {
+  const { priorityClassName: name } = spec;
+  return { className: typeof name === 'string' && name !== '' ? name : undefined, path, content: spec };
+}
+
+function refusal(
+  { user, served: { kind } }: Call,
+  { metadata: { name, namespace } }: AnyObject,
+  { className, path, exists }: ClassUse & { exists: boolean },
+): ApiError {
+  const field = `${path}.priorityClassName`;
+  const priorityClass = `PriorityClass ${JSON.stringify(className)}`;
+  const message = exists
+    ? `user ${JSON.stringify(user.name)} may not use ${priorityClass} in namespace ${JSON.stringify(namespace)}; choose a lower class, or ask an administrator for the verb "use" on it`
+    : `${priorityClass} not found; check the name, or ask an administrator to create the class first`;
+  return new ApiError(
+    'Forbidden',
+    `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${field}: ${message}`,
+    {
+      group: kind.group,
+      kind: kind.plural,
+      name,
+      causes: [{ field, message, reason: 'FieldValueForbidden' }],
+    },
+  );
+}
