@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isMarked } from '../../api/kinds/disruptions/stand-in.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { EndpointSlice, Endpoints, Job, Service, Task } from '../../api/kinds/resources.ts';
+import type { EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import {
   endpointsManager,
   isWritten,
@@ -14,10 +15,12 @@ import {
   serviceNameLabel,
 } from '../../api/kinds/services/service-labels.ts';
 import { taskAddresses } from '../../api/kinds/tasks/task-address.ts';
+import { taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { decideEndpoints } from './decide.ts';
+import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
 import { isMember, wantedGroups, wantedGroupsOfJob, writtenGroups } from './wanted.ts';
 
@@ -26,10 +29,12 @@ const whenFactsChange: Predicate<Task> = (change) =>
 
 /** A reconcile looks at all tasks of the service or job, and each of them may be changing. */
 const gatherMs = 50;
+const bySharedNode = 'node whose network it uses';
 
 export const endpointsController = controller(Service)
   .owns(EndpointSlice)
-  .watches(Task, servicesOf, whenFactsChange)
+  .watches(Task, affectedServices, whenFactsChange)
+  .index(Task, bySharedNode, sharedNodeOf)
   .watches(
     Endpoints,
     (endpoints) => [keyOf(endpoints)],
@@ -43,6 +48,17 @@ export const jobEndpointsController = controller(Job)
   .owns(Task, whenFactsChange)
   .options({ name: 'job-endpoints', gatherMs })
   .reconcile(reconcileJob);
+
+/** Its own, and those of other namespaces that could point at its ports of the node. */
+function affectedServices(task: Task, caches: Caches): string[] {
+  const neighbours = taskHostPorts(task.spec).length > 0 ? neighboursOf(task, caches) : [];
+  const others = neighbours.filter(({ metadata }) => metadata.namespace !== task.metadata.namespace);
+  return [task, ...others].flatMap((one) => servicesOf(one, caches));
+}
+
+function neighboursOf({ spec }: Task, caches: Caches): readonly Task[] {
+  return caches.cache(Task).by(bySharedNode, spec.nodeName ?? '');
+}
 
 function servicesOf(task: Task, caches: Caches): string[] {
   const services = caches.cache(Service).list(task.metadata.namespace);
@@ -64,16 +80,26 @@ function factsOf(task: Task): unknown {
   ];
 }
 
-type Context = Pick<ReconcileContext, 'cache' | 'client'>;
+type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events'>;
 
-async function reconcileService(service: Service, { cache, client }: Context): Promise<undefined> {
+async function reconcileService(service: Service, { cache, client, events }: Context): Promise<undefined> {
   const { name, namespace, uid = '', deletionTimestamp } = service.metadata;
   if (deletionTimestamp !== undefined) return;
   const labels = { [serviceNameLabel]: name, [managedByLabel]: endpointsManager };
   const written = cache(Endpoints).get(keyOf(service));
   const isLeft =
     Object.keys(service.spec.selector ?? {}).length === 0 && written && isWritten(written.metadata);
-  const groups = isLeft ? writtenGroups(written) : wantedGroups(service, cache(Task).list(namespace));
+  let problem: string | undefined;
+  const mayPublish = (task: Task, port: EndpointPort): boolean => {
+    if (!isForeignPort(task, port, () => neighboursOf(task, { cache }))) return true;
+    problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is not published: the task shares the network of node ${task.spec.nodeName}, where a task of another namespace has that port. Declare the port in the container, or set hostNetwork: false`;
+    return false;
+  };
+  const groups = isLeft
+    ? writtenGroups(written)
+    : wantedGroups(service, cache(Task).list(namespace), mayPublish);
+  if (problem !== undefined)
+    events.record(service, { type: 'Warning', reason: 'ForeignPort', message: problem });
   const slices = cache(EndpointSlice).list(namespace);
   const actions = decideEndpoints({ uid, prefix: name, labels }, groups, slices);
   await writeSlices({ client, owner: service, labels }, actions);

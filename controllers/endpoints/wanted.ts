@@ -27,16 +27,20 @@ export interface EndpointGroup {
 
 /**
  * In the order of their tasks' names; tasks whose ports have different numbers are in different groups. Each task is there with its
- * address of each family that the service has.
+ * address of each family that the service has. `mayPublish`: false for a port that is not the task's own.
  */
-export function wantedGroups(service: Service, tasks: readonly Task[]): EndpointGroup[] {
+export function wantedGroups(
+  service: Service,
+  tasks: readonly Task[],
+  mayPublish: (task: Task, port: EndpointPort) => boolean = () => true,
+): EndpointGroup[] {
   const members = tasks.filter((task) => isMember(service, task));
   const { ipFamilies = ['IPv4'] } = service.spec;
   return bothFamilies
     .filter((family) => ipFamilies.includes(familyNames[family]))
     .flatMap((family) =>
       grouped(members, family, (task, address) => ({
-        ports: portsOf(service, task),
+        ports: portsOf(service, task).filter((port) => mayPublish(task, port)),
         endpoint: endpointOf(service.spec, task, address),
       })),
     );

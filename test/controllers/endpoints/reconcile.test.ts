@@ -1,6 +1,14 @@
 /** The endpoints controller on the real API server: what a user sees, and what survives a crash between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { EndpointSlice, Endpoints, Job, Service, Task } from '../../../api/kinds/resources.ts';
+import {
+  EndpointSlice,
+  Endpoints,
+  Event,
+  Job,
+  Namespace,
+  Service,
+  Task,
+} from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { type Fault, FaultyClient } from '../../../client/testing/index.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -51,6 +59,41 @@ async function expectEndpoints(...names: string[]): Promise<void> {
 }
 
 describe('a service', () => {
+  test("does not publish a port of the node that another namespace's task has", async () => {
+    const { client } = plane;
+    await client.create(Namespace, { metadata: { name: 'other' } });
+    const main = { name: 'main', command: ['sleep', '1d'] };
+    const report = (key: { namespace: string; name: string }, phase: string) => {
+      const body = { status: { phase, addresses: ['10.0.0.1'] } };
+      return client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' });
+    };
+    await client.create(Task, {
+      metadata: { ...web, labels: { app: 'web' } },
+      spec: { nodeName: 'n1', containers: [main] },
+    });
+    await report(web, 'Running');
+    const owner = { namespace: 'other', name: 'db' };
+    await client.create(Task, { metadata: owner, spec: { nodeName: 'n1', containers } as never });
+    await createService();
+    plane.startControllers();
+    const expectPorts = (...numbers: number[]) =>
+      vi.waitFor(async () => {
+        const { items } = await client.list(EndpointSlice, ofService);
+        expect(items.map(({ ports = [] }) => ports.map(({ port }) => port))).toEqual([numbers]);
+      }, patience);
+    await expectPorts(8080);
+    await report(owner, 'Running');
+    await expectPorts();
+    await vi.waitFor(async () => {
+      const { items } = await client.list(Event, { namespace: 'default' });
+      expect(items.find(({ reason }) => reason === 'ForeignPort')?.message).toContain(
+        'port 8080/TCP of task web',
+      );
+    }, patience);
+    await report(owner, 'Succeeded');
+    await expectPorts(8080);
+  });
+
   test('without a selector has the endpoints that somebody writes', async () => {
     plane.startControllers();
     await plane.client.create(Service, { metadata: { ...web }, spec: { ports: [{ port: 80 }] } as never });
