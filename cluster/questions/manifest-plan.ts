@@ -52,7 +52,13 @@ import {
 } from './live-cell.ts';
 import { plannedAsData, planTable, troubles } from './plan-view.ts';
 import { claimsToCome } from './planned-claims.ts';
-import { changesOfJobs, changesWithoutCluster, replaced, type TaskChange } from './planned-jobs.ts';
+import {
+  afterQueues,
+  changesOfJobs,
+  changesWithoutCluster,
+  replaced,
+  type TaskChange,
+} from './planned-jobs.ts';
 import { jobsOfWorkloads } from './workload-jobs.ts';
 
 export interface PlanOptions extends ProfileFlags {
@@ -118,7 +124,7 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
     return printWithoutPlacement([...manifest.singleTasks(), ...ofJobs], { json, output });
   }
   const changes = [
-    ...manifest.singleTasks(),
+    ...(await afterQueues(client, manifest.singleTasks())),
     ...(await changesOfJobs(client, dryRuns, { ...live, jobs, queues: manifest.of(Queue) })),
   ];
   const created = changes.flatMap((change) => change.created);

@@ -5,6 +5,7 @@
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
@@ -14,7 +15,7 @@ import { placesOf } from '../../controllers/job/places.ts';
 import { taskName } from '../../controllers/job/plan.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
-import { settledQueues } from '../../controllers/queue/decide.ts';
+import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
 import type { DryRuns } from './dry-runs.ts';
 import { readQueueView } from './queue-view.ts';
 
@@ -63,6 +64,19 @@ export async function changesWithoutCluster(
   for (const job of jobs.filter(({ spec }) => spec.type !== 'PerNode'))
     changes.push(await changeOfJob(dryRuns, job, { tasks, nodes: [], admitted: Number.POSITIVE_INFINITY }));
   return changes;
+}
+
+/** Of tasks without a job, only those that their queue would release now are created. */
+export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
+  const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));
+  if (waiting.length === 0) return [...changes];
+  const view = await readQueueView(client);
+  const decisions = decideQueues({ ...view, tasks: [...view.tasks, ...waiting] });
+  const released = new Set(decisions.flatMap((decision) => decision.released));
+  return changes.map((change) => {
+    const created = change.created.filter((task) => !waitsForQueue(task) || released.has(task));
+    return { ...change, created: created.map(outsideQueue), queued: change.created.length - created.length };
+  });
 }
 
 /** What queues would let these jobs have, beside those that are there. By key. */
@@ -157,7 +171,7 @@ async function tasksOf(
   // With an identity, the task that it replaces has its name.
   const { name: _taken, ...nameless } = draft.metadata;
   const metadata = job.spec.identity ? { ...nameless, generateName: 'plan-' } : draft.metadata;
-  const model = await dryRuns.create(Task, { ...draft, metadata });
+  const model = outsideQueue(await dryRuns.create(Task, { ...draft, metadata }));
   return indexes.map((index) => {
     const name = taskName(job, index, attemptOf(index));
     const uid = `plan/${job.metadata.namespace}/${name}`;

@@ -2,6 +2,8 @@
  * The door from the CLI to the scheduler's what-if: reads nodes and tasks of a live cluster through the
  * client, lets the pure part answer, prints the answer.
  */
+import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { queueGate } from '../../api/kinds/jobs/queued-task.ts';
 import { frameworkScheduler, systemNamespace } from '../../api/kinds/names.ts';
 import { Lease, NodePool, Task } from '../../api/kinds/resources.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -89,9 +91,11 @@ export async function why(options: WhyOptions, output: Output): Promise<number> 
 /** Of a task that has a place, or is about to have one: what it waits for there. */
 async function nextStep(
   client: Client,
-  { spec: { schedulerName, schedulingGates = [] }, status: { pending } }: Task,
+  { metadata, spec: { schedulerName, schedulingGates = [] }, status: { pending } }: Task,
   { answer, together }: { answer: Why; together: PlannedTask | undefined },
 ): Promise<string | undefined> {
+  if (schedulingGates.length === 1 && schedulingGates[0]?.name === queueGate)
+    return `it waits for capacity in queue ${metadata.labels?.[queueLabel]}; 'gantry get queues' shows the limit and the usage`;
   if (schedulingGates.length > 0)
     return `it is held back by its scheduling gates: ${schedulingGates.map(({ name }) => name).join(', ')}`;
   if (together?.node !== undefined && together.displaces.length > 0)

@@ -1,6 +1,9 @@
-/** What the queue controller has to know of jobs and of tasks whose job is gone. Pure. */
-import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+/** What the queue controller has to know of jobs, of standalone tasks, and of tasks whose job is gone. Pure. */
+
+import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import { patientAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import { Framework, Job, type Queue, type Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -38,6 +41,35 @@ export function applicantOf(job: Job, priorityOf: (className: string | undefined
     reserved: keptTasks(reserved, given, requests),
     held: Math.max(tasks, held),
     requests,
+    reservation: reservationFor({
+      metadata: { ...metadata, labels: spec.template.metadata?.labels ?? {} },
+      spec: {},
+    }),
+  };
+}
+
+/** A standalone task that has not ended applies like a job of one task. */
+export function standaloneApplicant(task: Task): Applicant {
+  const { metadata, spec } = task;
+  const isWaiting = waitsForQueue(task);
+  const held = isWaiting ? 0 : 1;
+  // It takes nothing from the queue while it also waits for somebody else.
+  const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
+  const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
+  // A unit displaces no job before the time of its Reservation.
+  const isPatient = isWaiting && metadata.annotations?.[patientAnnotation] !== undefined;
+  return {
+    queue: metadata.labels?.[queueLabel] ?? '',
+    uid: metadata.uid ?? '',
+    priority: isPatient ? Number.MIN_SAFE_INTEGER : (spec.priority ?? 0),
+    createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
+    wanted,
+    minMember: 1,
+    tasks: Math.min(held, wanted),
+    reserved: 0,
+    held,
+    requests: taskRequests(spec),
+    reservation: reservationFor(task),
   };
 }
 
@@ -66,14 +98,17 @@ function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmou
   }, tasks);
 }
 
-/** Tasks whose job is gone, or in another queue by now, until they have ended. */
+/** Tasks whose job is gone or in another queue by now, and those that were taken from their owner, until they have ended. */
 export function leftoversOf(tasks: readonly Task[], jobs: readonly Job[]): Leftover[] {
   const queues = new Map(jobs.map(({ metadata, spec }) => [metadata.uid, spec.queue]));
   return tasks.flatMap((task) => {
-    const queue = task.metadata.labels?.[queueLabel];
+    const { labels = {} } = task.metadata;
+    const queue = labels[queueLabel];
     const owner = controllerOf(task);
-    if (queue === undefined || owner?.kind !== Job.kind || isTerminal(task.status.phase)) return [];
-    return queues.get(owner.uid) === queue ? [] : [{ queue, requests: taskRequests(task.spec) }];
+    if (queue === undefined || isStandalone(task) || isOfFramework(task) || isTerminal(task.status.phase))
+      return [];
+    if (owner?.kind !== Job.kind && !(jobNameLabel in labels) && !(frameworkLabel in labels)) return [];
+    return queues.get(owner?.uid) === queue ? [] : [{ queue, requests: taskRequests(task.spec) }];
   });
 }
 
@@ -86,6 +121,8 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
   });
 }
 
+/** Users can change the owner of a task, but not these labels. */
 export function isOfFramework(task: Task): boolean {
-  return controllerOf(task)?.kind === Framework.kind;
+  const isOfJob = task.metadata.labels?.[jobNameLabel] !== undefined;
+  return controllerOf(task)?.kind === Framework.kind && !isOfJob && !isStandalone(task);
 }

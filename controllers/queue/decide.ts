@@ -1,10 +1,23 @@
-/** What the queue controller decides, from queues and the jobs in them as they are: share-out.ts over objects. Pure. */
+/** What the queue controller decides, from queues and the jobs and standalone tasks in them: share-out.ts over objects. Pure. */
 import { isDeepStrictEqual } from 'node:util';
+import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { defaultPriorityClassName } from '../../api/kinds/jobs/priority-bands.ts';
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
+import { reservationOf, unitIn, unitRooms } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { resourceList } from '../../api/meta/quantity.ts';
-import { applicantOf, isOfFramework, launchedOf, leftoversOf, termsOf } from './applicants.ts';
-import { shareOut } from './share-out.ts';
+import {
+  applicantOf,
+  isOfFramework,
+  launchedOf,
+  leftoversOf,
+  standaloneApplicant,
+  termsOf,
+} from './applicants.ts';
+import type { QueueTerms } from './ledger.ts';
+import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
+import { type Applicant, type Shares, shareOut } from './share-out.ts';
 
 /** Of one decision after the other. */
 const maxTurns = 100;
@@ -14,7 +27,7 @@ export interface QueueView {
   /** Those with a `spec.queue`. */
   jobs: readonly Job[];
   priorityClasses: readonly PriorityClass[];
-  /** Those in queues; of interest are those of frameworks, and those whose job is gone. */
+  /** Those in queues. */
   tasks: readonly Task[];
 }
 
@@ -22,6 +35,10 @@ export interface QueueDecision {
   queue: Queue;
   status: Queue['status'];
   admissions: readonly { job: Job; admission: NonNullable<Job['status']['admission']> }[];
+  /** Standalone tasks whose gate is to be removed. */
+  released: readonly Task[];
+  /** Standalone tasks that are to be deleted, as their capacity is taken back. */
+  preempted: readonly Task[];
 }
 
 export function decideQueues({ queues, jobs, priorityClasses, tasks }: QueueView): QueueDecision[] {
@@ -30,12 +47,14 @@ export function decideQueues({ queues, jobs, priorityClasses, tasks }: QueueView
   const priorityOf = (name = usual ?? defaultPriorityClassName): number => priorities.get(name) ?? 0;
   const inOrder = [...queues].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1));
   const applicants = jobs.map((job) => ({ job, applicant: applicantOf(job, priorityOf) }));
-  const shares = shareOut({
-    queues: inOrder.map(termsOf),
-    jobs: applicants.map(({ applicant }) => applicant),
-    leftovers: leftoversOf(tasks, jobs),
-    launched: launchedOf(tasks),
-  });
+  const standalone = tasks
+    .filter((task) => isStandalone(task) && !isTerminal(task.status.phase))
+    .map((task) => ({ task, applicant: standaloneApplicant(task) }));
+  const all = [...applicants, ...standalone].map(({ applicant }) => applicant);
+  for (const { task, applicant } of standalone)
+    if (applicant.held === 0) applicant.priority = Math.min(applicant.priority, lowestUser(task, all));
+  const shares = sharesOf(inOrder.map(termsOf), all, { jobs, tasks });
+  const countOf = ({ uid }: Applicant): number => shares.tasks.get(uid) ?? 0;
   return inOrder.map((queue) => {
     const own = applicants.filter(({ applicant }) => applicant.queue === queue.metadata.name);
     const admissions = own.map(({ job, applicant: { uid, held, requests } }) => {
@@ -43,18 +62,80 @@ export function decideQueues({ queues, jobs, priorityClasses, tasks }: QueueView
       const admission = { tasks: count, held: Math.max(held, count), requests: resourceList(requests) };
       return { job, admission: reserved > 0 ? { ...admission, reserved } : admission };
     });
-    const admitted = admissions.reduce((sum, { admission }) => sum + admission.tasks, 0);
-    const wanted = own.reduce((sum, { applicant }) => sum + applicant.wanted, 0);
+    const members = all.filter((applicant) => applicant.queue === queue.metadata.name);
+    const admitted = members.reduce((sum, applicant) => sum + countOf(applicant), 0);
+    const wanted = members.reduce((sum, applicant) => sum + applicant.wanted, 0);
     const used = resourceList(shares.ledger.usedBy(termsOf(queue)));
     const status = { ...queue.status, used, admitted, waiting: Math.max(0, wanted - admitted) };
-    return { queue, status, admissions };
+    const changed = (by: number): Task[] =>
+      standalone
+        .filter(
+          ({ applicant }) =>
+            applicant.queue === queue.metadata.name && countOf(applicant) - applicant.tasks === by,
+        )
+        .map(({ task }) => task);
+    return { queue, status, admissions, released: changed(1), preempted: changed(-1) };
   });
+}
+
+/** Of a unit: the lowest priority of the work that runs with its Reservation's label. A waiting unit must not displace that work. */
+function lowestUser(task: Task, applicants: readonly Applicant[]): number {
+  const reservation = reservationOf(task);
+  if (reservation === undefined) return Number.POSITIVE_INFINITY;
+  return applicants.reduce(
+    (lowest, user) =>
+      user.reservation === reservation && user.tasks > 0 ? Math.min(lowest, user.priority) : lowest,
+    Number.POSITIVE_INFINITY,
+  );
+}
+
+/** Shares out what Reservations do not cover, and adds what they do. */
+function sharesOf(
+  queues: readonly QueueTerms[],
+  applicants: readonly Applicant[],
+  { jobs, tasks }: Pick<QueueView, 'jobs' | 'tasks'>,
+): Shares {
+  const launched = launchedOf(tasks);
+  const competing = new Map(applicants.map((applicant) => [applicant.uid, applicant]));
+  const covered = new Map<Applicant, number>();
+  const keptUnits: Task[] = [];
+  for (const terms of queues) {
+    const isOwn = ({ queue }: { queue: string }): boolean => queue === terms.name;
+    const own = tasks.filter(({ metadata }) => metadata.labels?.[queueLabel] === terms.name);
+    const content = { applicants: applicants.filter(isOwn), tasks: own, launched: launched.filter(isOwn) };
+    const { covers, isOverdrawn } = coverageIn(terms, content);
+    for (const unit of placedUnits(own))
+      if (isOverdrawn)
+        competing.set(unit.metadata.uid ?? '', { ...standaloneApplicant(unit), wanted: 0, tasks: 0 });
+      else keptUnits.push(unit);
+    for (const applicant of content.applicants) {
+      const cover = covers.get(applicant.uid);
+      if (!cover) continue;
+      competing.set(applicant.uid, uncoveredPart(applicant, cover));
+      covered.set(applicant, cover.held + cover.more);
+      launched.push({ queue: terms.name, requests: { pods: cover.held + cover.more } });
+    }
+  }
+  const rooms = unitRooms(keptUnits);
+  const leftovers = leftoversOf(
+    tasks.filter((task) => !unitIn(rooms, task)),
+    jobs,
+  );
+  const shares = shareOut({ queues, jobs: [...competing.values()], leftovers, launched });
+  const counts = new Map(shares.tasks);
+  for (const [{ uid, wanted, minMember }, free] of covered) {
+    const count = (counts.get(uid) ?? 0) + Math.min(free, wanted);
+    counts.set(uid, count < minMember ? 0 : count);
+  }
+  return { ...shares, tasks: counts };
 }
 
 /** What it comes to when all that is told to end has ended, and nobody comes or goes. */
 export function settledQueues(view: QueueView): QueueDecision[] {
   let jobs = view.jobs.map(withTasksEnded);
-  const tasks = view.tasks.filter(isOfFramework);
+  let tasks = view.tasks.filter(
+    (task) => isOfFramework(task) || (isStandalone(task) && task.metadata.deletionTimestamp === undefined),
+  );
   for (let turn = 0; ; turn++) {
     const decisions = decideQueues({ ...view, jobs, tasks });
     const admissions = new Map(
@@ -68,8 +149,13 @@ export function settledQueues(view: QueueView): QueueDecision[] {
     });
     const isSame = (job: Job, at: number): boolean =>
       isDeepStrictEqual(job.status.admission, jobs[at]!.status.admission);
-    if (turn === maxTurns || next.every(isSame)) return decisions;
+    const released = new Set(decisions.flatMap((decision) => decision.released));
+    const preempted = new Set(decisions.flatMap((decision) => decision.preempted));
+    if (turn === maxTurns || (next.every(isSame) && released.size + preempted.size === 0)) return decisions;
     jobs = next;
+    tasks = tasks
+      .filter((task) => !preempted.has(task))
+      .map((task) => (released.has(task) ? { ...task, spec: { ...task.spec, schedulingGates: [] } } : task));
   }
 }
 

@@ -1,17 +1,20 @@
 /**
- * The queue controller: decides how many tasks the jobs in queues may have (share-out.ts), all of them together.
+ * The queue controller: decides how many tasks the jobs in queues may have, and which standalone tasks may run (share-out.ts),
+ * all of them together.
  *
  * The caches only say whether there may be something to do. It is decided once more over queues and jobs as they are, in
  * this order, and what a queue gives is written in one transaction with what it has: if anybody else has given of it
  * meanwhile, as who launches tasks of frameworks does, that fails. So a queue never gives more than its limit (guarantee R7).
  */
 import { isDeepStrictEqual } from 'node:util';
-import { frameworkLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import { Framework, Job, PriorityClass, Queue, type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
@@ -26,22 +29,35 @@ const gatherMs = 50;
 /** Of tasks, by the queue of their job. */
 const queueIndex = 'queue';
 /** A transaction takes a hundred writes, and one is the queue's. */
-const jobsPerWrite = 99;
+const changesPerWrite = 99;
 
 const whenItCounts: Predicate<Job> = (change) =>
   change.object.spec.queue !== undefined &&
   (change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object)));
 
-/** Of jobs, the job's status says when they have ended. */
-const whenGone: Predicate<Task> = ({ type, object }) =>
-  object.metadata.labels?.[queueLabel] !== undefined &&
-  (type === 'deleted' || (isOfFramework(object) && isTerminal(object.status.phase)));
+const whenTaskCounts: Predicate<Task> = (change) =>
+  change.object.metadata.labels?.[queueLabel] !== undefined &&
+  (change.type === 'deleted' ||
+    (change.type === 'updated'
+      ? !isDeepStrictEqual(taskFactsOf(change.old), taskFactsOf(change.object))
+      : isStandalone(change.object)));
+
+/** Of the tasks of a job, the job's status says when they have ended. */
+function taskFactsOf(task: Task): unknown {
+  const { metadata, spec, status } = task;
+  const owner = controllerOf(task);
+  const reservation = metadata.labels?.[reservationLabel];
+  if (!isStandalone(task) && reservation === undefined)
+    return [owner?.uid, owner?.kind !== Job.kind && isTerminal(status.phase)];
+  const placement = [reservation, spec.nodeName, spec.schedulingGates, taskRequests(spec)];
+  return [owner?.uid, isTerminal(status.phase), metadata.deletionTimestamp, placement];
+}
 
 export const queueController = controller(Queue)
   .when(() => false)
   .watches(Queue, all)
   .watches(Job, all, whenItCounts)
-  .watches(Task, all, whenGone)
+  .watches(Task, all, whenTaskCounts)
   .index(Task, queueIndex, byLabel(queueLabel))
   .reads(PriorityClass)
   .options({ name: 'queue', concurrency: 1, gatherMs })
@@ -54,10 +70,10 @@ function factsOf(job: Job): unknown {
   return [metadata.generation, metadata.deletionTimestamp, spec.queue, admission, isFinished(job), counts];
 }
 
-type Context = Pick<ReconcileContext, 'cache' | 'client'>;
+type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events'>;
 type Client = Context['client'];
 
-async function reconcileQueues({ cache, client }: Context): Promise<undefined> {
+async function reconcileQueues({ cache, client, events }: Context): Promise<undefined> {
   const priorityClasses = cache(PriorityClass).list();
   const tasksIn = (queues: readonly Queue[]): Task[] =>
     queues.flatMap(({ metadata }) => cache(Task).by(queueIndex, metadata.name));
@@ -69,24 +85,37 @@ async function reconcileQueues({ cache, client }: Context): Promise<undefined> {
   // First the queues: whatever was given since then is known by them.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
-  const tasks = [...tasksIn(queues).filter((task) => !isOfFramework(task)), ...(await launchedTasks(client))];
+  const tasks = [
+    ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
+    ...(await launchedTasks(client)),
+    // The cache may not know of the last ones that were released.
+    ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
+  ];
   const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks }).filter(isNews);
   // What is reserved for some is taken from others before.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
-  for (const decision of decisions) await write(decision, client);
+  for (const decision of decisions) {
+    await write(decision, client);
+    const message = `Deleted to free capacity: queue ${decision.queue.metadata.name} is over its limit or its guarantee, or has work of higher priority`;
+    for (const task of decision.preempted)
+      events.record(task, { type: 'Warning', reason: 'Preempted', message });
+  }
 }
 
 /** As they are: the cache may not know of the last ones yet, which the queues count. */
 async function launchedTasks(client: Client): Promise<Task[]> {
   const frameworks = await client.list(Framework, { limit: 1 });
   if (frameworks.items.length === 0) return [];
-  return (await client.list(Task, { labelSelector: `${queueLabel},${frameworkLabel}` })).items;
+  return (await client.list(Task, { labelSelector: `${queueLabel},${frameworkLabel}` })).items.filter(
+    isOfFramework,
+  );
 }
 
 type Admission = QueueDecision['admissions'][number];
 
 function isNews(decision: QueueDecision): boolean {
-  const { queue, status, admissions } = decision;
+  const { queue, status, admissions, released, preempted } = decision;
+  if (released.length + preempted.length > 0) return true;
   return admissions.some(isChange) || !isDeepStrictEqual(status, queue.status) || isOver(decision);
 }
 
@@ -111,16 +140,17 @@ function newlyReserved(admissions: readonly Admission[]): number {
 
 /** What a queue gives is written with the queue, which changes each time: of two that decided on one state, one fails. */
 async function write(decision: QueueDecision, client: Client): Promise<void> {
-  const { queue, status, admissions } = decision;
-  const changes = admissions
+  const { queue, status, admissions, released, preempted } = decision;
+  const ofJobs = admissions
     .filter(isChange)
     .sort((left, right) => newlyReserved([left]) - newlyReserved([right]));
+  const changes = [...preempted.map(deletionOf), ...ofJobs.map(patchOf), ...released.map(releaseOf)];
   let record = queue;
-  for (let from = 0; from === 0 || from < changes.length; from += jobsPerWrite) {
+  for (let from = 0; from === 0 || from < changes.length; from += changesPerWrite) {
     const object = { ...record, status: { ...status, turn: (record.status.turn ?? 0) + 1 } };
     const [written] = await client.transact([
       { verb: 'update', resource: Queue as Resource<KubeObject>, object, subresource: 'status' },
-      ...changes.slice(from, from + jobsPerWrite).map(patchOf),
+      ...changes.slice(from, from + changesPerWrite),
     ]);
     record = written as Queue;
   }
@@ -143,4 +173,25 @@ function patchOf({ job: { metadata, spec }, admission }: Admission): Write {
     },
     subresource: 'status',
   };
+}
+
+function releaseOf({ metadata }: Task): Write {
+  return {
+    verb: 'patch',
+    resource: Task as Resource<KubeObject>,
+    key: metadata,
+    patch: {
+      type: 'json',
+      body: [
+        { op: 'test', path: '/metadata/uid', value: metadata.uid },
+        { op: 'test', path: '/spec/schedulingGates', value: [{ name: queueGate }] },
+        { op: 'remove', path: '/spec/schedulingGates' },
+      ],
+    },
+  };
+}
+
+function deletionOf({ metadata }: Task): Write {
+  const options = { preconditions: { uid: metadata.uid ?? '' } };
+  return { verb: 'delete', resource: Task as Resource<KubeObject>, key: metadata, options };
 }

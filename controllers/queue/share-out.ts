@@ -31,6 +31,8 @@ export interface Applicant {
   held: number;
   /** Of one task. */
   requests: ResourceAmounts;
+  /** `namespace/name` of the Reservation that its tasks use (reservation-cover.ts). */
+  reservation?: string | undefined;
 }
 
 /** Tasks that no job has, and that have not ended. */
@@ -291,7 +293,7 @@ function asksFor({ requests }: Applicant, resources: readonly string[]): boolean
   return resources.some((resource) => (requests[resource] ?? 0) > 0);
 }
 
-function byTurn(left: Applicant, right: Applicant): number {
+export function byTurn(left: Applicant, right: Applicant): number {
   return (
     right.priority - left.priority ||
     left.createdMs - right.createdMs ||

@@ -8,6 +8,8 @@
  * Units that only pools have room for are made shortly before its time, and given up after it: machines cost meanwhile.
  */
 import { durationMs } from '../../api/kinds/human-duration.ts';
+import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import { isDaily, type Window, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
@@ -80,7 +82,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   const isRefused = verdict.reason === 'TooLarge' || verdict.reason === 'NoRoom';
   const taken = new Set(units.map(({ spec }) => spec.index));
   const wanted = isRefused ? 0 : (verdict.deferred?.meanwhile ?? reservation.spec.count);
-  return outcome(view, verdict, {
+  return outcome(view, isRefused ? verdict : withQueue(verdict, good), {
     window,
     placed,
     resize: good.filter((unit) => !hasSize(unit, reservation.spec)),
@@ -90,6 +92,15 @@ export function decideReservation(view: ReservationView): ReservationDecision {
       .slice(0, Math.max(0, wanted - good.length))
       .map((index) => unitDraft(reservation, index, isEarly)),
   });
+}
+
+/** Nothing is promised while a queue holds units back. */
+function withQueue(verdict: Verdict, units: readonly Task[]): Verdict {
+  const waiting = units.filter(waitsForQueue);
+  const queue = waiting[0]?.metadata.labels?.[queueLabel];
+  if (queue === undefined) return verdict;
+  const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of its units; 'gantry get queues' shows the limit and the usage`;
+  return { ...verdict, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
 }
 
 /** The same decision, when the API server has refused a unit: by a quota, or for what the reservation says. */

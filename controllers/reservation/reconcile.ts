@@ -1,6 +1,7 @@
 /** The reservation controller: makes and removes the units of reservations, and says what has become of them. */
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { isDaily, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -125,7 +126,7 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
   return passingNodes(cache(Node).list(), cache(NodePool).list());
 }
 
-/** Where its node has no room for it, one is looked for: the unit goes, unless tasks are in it. */
+/** Where its node has no room for it, or its queue has to admit the larger size, it is replaced: the unit goes, unless tasks are in it. */
 async function resizeUnit(
   unit: Task,
   { metadata, spec }: Reservation,
@@ -135,7 +136,8 @@ async function resizeUnit(
     const body = unitOfSize(unit, spec);
     await client.patch(Task, unit.metadata, { type: 'merge', body }, { subresource: 'resize' });
   } catch (error) {
-    if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
+    const isQueued = isStandalone(unit) && hasReason(error, 'Invalid');
+    if (!isQueued && !hasReason(error, 'Conflict', 'NotFound')) throw error;
     const users = cache(Task).by(byUnit, `${metadata.namespace}/${metadata.name}`);
     if (users.some((task) => task.spec.unit === unit.metadata.name)) return;
     const preconditions = { uid: unit.metadata.uid };

@@ -20,7 +20,7 @@ export const followedAnnotation = 'gantry.dev/followed-settings';
 /** Annotation of a cron job's jobs and their tasks: the time on the schedule that they are for. */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 
-/** Label of the tasks of a job in a queue: its name. Of a namespace: the queue of its jobs. */
+/** Label of the tasks in a queue: its name. Of a namespace: the queue of its jobs, Pods and Reservations. */
 export const queueLabel = 'gantry.dev/queue';
 
 /** Label that users give tasks: the reservation in their namespace whose room they may use. */

@@ -2,9 +2,17 @@
  * Who may use which queue: the namespace's own (its label `gantry.dev/queue`) everybody who may make jobs there, any other
  * only who has the verb `use` on it. Jobs that name none are in that of their namespace. What a queue counts of tasks is
  * for the controllers to change: users can neither put tasks into a queue nor let them grow there. Tasks of frameworks are
- * put there by who launches them.
+ * put there by who launches them. Any other task without a job waits for the queue of its namespace (kinds/jobs/queued-task.ts).
  */
-import { jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
+import { forbidden } from '../../kinds/causes.ts';
+import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
+import {
+  isStandalone,
+  outsideQueue,
+  queueGate,
+  standaloneLabel,
+  waitsForQueue,
+} from '../../kinds/jobs/queued-task.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
@@ -18,32 +26,63 @@ import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { jobSpecsOf } from './job-specs.ts';
 
-const taskKinds = [kindId(names.Task), kindId(names.Pod)];
-
-/** Throws ApiError Forbidden or Invalid. Fills in the queue of a job. */
+/** Throws ApiError Forbidden or Invalid. Fills in the queue of a job or a standalone task. */
 export function admitQueue(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
-  if (taskKinds.includes(kind)) refuseLabel(call, object, old);
+  if (kind === kindId(names.Task)) admitTask(call, object, old);
   const jobs = jobSpecsOf(kind, object);
   if (jobs.length === 0) return;
-  const { namespace = '' } = object.metadata;
-  const own = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(queueOf);
+  const own = namespaceQueue(call, object);
   if (kind === kindId(names.Job)) chooseQueue(call, { object, old, own });
   const before = new Set(old ? jobSpecsOf(kind, old).map(({ spec }) => spec.queue) : []);
   for (const { spec, path } of jobs) {
     const { queue } = spec;
     if (queue === undefined || before.has(queue)) continue;
-    if (call.backend.cache.kind(names.Queue).get(queue)?.terminating !== false)
-      call.warnings.push(
-        `${path}.queue: there is no queue ${JSON.stringify(queue)}: nothing runs before there is`,
-      );
+    warnIfMissing(call, queue, `${path}.queue`);
     if (queue === own) continue;
     requireUse(call, object, { queue, path });
   }
 }
 
+function namespaceQueue({ backend }: Call, { metadata: { namespace = '' } }: AnyObject): string | undefined {
+  return backend.cache.kind(names.Namespace).get(namespace)?.fact(queueOf);
+}
+
+function warnIfMissing({ backend, warnings }: Call, queue: string, field: string): void {
+  if (backend.cache.kind(names.Queue).get(queue)?.terminating !== false)
+    warnings.push(`${field}: there is no queue ${JSON.stringify(queue)}: nothing runs before there is`);
+}
+
+function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
+  const task = object as unknown as Task;
+  const isController = call.user.name === componentNames.controllers;
+  if (old) {
+    refuseLabel(call, object, old);
+    if (!isController && isStandalone(task) && waitsForQueue(old as unknown as Task) && !waitsForQueue(task))
+      throw invalidError(call.served.kind, object.metadata.name, [
+        forbidden(
+          'spec.schedulingGates',
+          `${queueGate} is removed by the queue controller when the queue has capacity`,
+        ),
+      ]);
+    return;
+  }
+  // The copy of a standalone task, as from `kubectl get -o yaml`, waits for a queue anew.
+  Object.assign(task, outsideQueue(task));
+  refuseLabel(call, object);
+  const queue = namespaceQueue(call, object);
+  if (queue === undefined) return;
+  // The queue of a job's task is that of the job, and of a framework's task that of its role.
+  if (isController ? task.spec.reservation === undefined : isOfFramework(object) && saysWhatQueuesHave(call))
+    return;
+  warnIfMissing(call, queue, `label ${queueLabel} of the namespace`);
+  task.metadata.labels = { ...task.metadata.labels, [queueLabel]: queue, [standaloneLabel]: 'true' };
+  if (!waitsForQueue(task))
+    task.spec.schedulingGates = [...(task.spec.schedulingGates ?? []), { name: queueGate }];
+}
+
 /** What a queue counts a task by. */
-const countedBy = [queueLabel, jobNameLabel];
+const countedBy = [queueLabel, jobNameLabel, frameworkLabel, standaloneLabel];
 
 function refuseLabel(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served } = call;
@@ -73,12 +112,16 @@ export function admitGrowth({ backend, served }: Call, next: Task, before: Task)
   const { name, namespace, labels = {} } = before.metadata;
   if (labels[queueLabel] === undefined) return;
   const job = backend.cache.kind(names.Job).get(`${namespace}/${labels[jobNameLabel]}`);
-  const counted = job?.fact(countedOf) ?? {};
   const had = taskRequests(before.spec);
+  const isAlone = isStandalone(before);
+  const counted = isAlone ? had : (job?.fact(countedOf) ?? {});
+  const advice = isAlone
+    ? 'for this task: create a larger one in its place'
+    : "for each task of its job: change the job's template";
   const causes = Object.entries(taskRequests(next.spec)).flatMap(([resource, amount]): Cause[] => {
     const most = counted[resource] ?? 0;
     if (amount <= Math.max(had[resource] ?? 0, most)) return [];
-    const message = `Forbidden: queue ${labels[queueLabel]} counts ${resource} ${formatAmount(resource, most)} for each task of its job: change the job's template`;
+    const message = `Forbidden: queue ${labels[queueLabel]} counts ${resource} ${formatAmount(resource, most)} ${advice}`;
     return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];
   });
   if (causes.length > 0) throw invalidError(served.kind, name, causes);

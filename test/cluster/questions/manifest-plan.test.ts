@@ -1,6 +1,6 @@
 /** What `gantry plan -f` says of manifests that bring along what their tasks need. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Job, Task } from '../../../api/kinds/resources.ts';
+import { Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
@@ -42,6 +42,19 @@ test('a Pod and a task are planned as the tasks of jobs are, and stay once they 
   ]);
   await line.gantry('apply -f -', { stdin: manifest });
   expect(await planned(manifest)).toEqual({ tasks: [], kept: 2, queued: 0, ended: 0 });
+});
+
+test('in a namespace with a queue, a Pod is planned if the queue has capacity for it', async () => {
+  const { client } = line.cluster;
+  await client.create(Queue, { metadata: { name: 'small' }, spec: { limit: { cpu: '1' } } });
+  await client.create(Namespace, { metadata: { name: 'team', labels: { 'gantry.dev/queue': 'small' } } });
+  const pod = (name: string) =>
+    `{apiVersion: v1, kind: Pod, metadata: {name: ${name}, namespace: team}, spec: {containers: ${containers}}}`;
+  const job = `{apiVersion: gantry.dev/v1, kind: Job, metadata: {name: j, namespace: team}, spec: {template: {spec: {containers: ${containers}}}}}`;
+  for (const manifest of [pod('a'), job])
+    expect((await planned(manifest)).tasks).toMatchObject([{ node: 'n1' }]);
+  const { code, out } = await line.gantry('plan -o json -f -', { stdin: `${pod('a')}\n---\n${pod('b')}` });
+  expect([code, JSON.parse(out)]).toMatchObject([2, { tasks: [{ task: 'team/a', node: 'n1' }], queued: 1 }]);
 });
 
 test('a job of type PerNode is planned on every node that fits', async () => {

@@ -56,6 +56,15 @@ test('a task counts until it has ended when its job is gone or in another queue,
   expect(decided(taskOf('settings', { kind: 'ConfigMap', cpu: '1000000' }))).toBe(2);
 });
 
+test('a task of a job counts whatever owner a user gives it', () => {
+  const jobs = [job('new', { replicas: 2 })];
+  for (const kind of ['ConfigMap', 'Framework']) {
+    const task = taskOf('forged', { kind });
+    task.metadata.labels = { ...task.metadata.labels, 'gantry.dev/job': 'gone' };
+    expect(decide({ queues: [small], jobs, tasks: [task] })).toEqual({ new: 1 });
+  }
+});
+
 test('a gang of which some have succeeded is let in with those that are left', () => {
   const gang = { type: 'Batch', completions: 4, gang: { minMember: 4 } };
   expect(decide({ jobs: [job('gang', gang, { succeeded: 1 })] })).toEqual({ gang: 3 });

@@ -141,3 +141,49 @@ test('another queue takes the verb use on it, also by a cron job', async () => {
   await cluster.clock.advance(10);
   for (const attempt of attempts) await attempt();
 });
+
+test('a Pod waits for the queue of its namespace, and only the controllers release it', async () => {
+  const path = '/api/v1/namespaces/team/pods';
+  const user = { name: 'dev', groups: ['system:authenticated'] };
+  const body = Buffer.from(JSON.stringify({ metadata: { name: 'bare' }, spec: template.spec }));
+  const request = { method: 'POST', url: path, headers: { 'content-type': 'application/json' }, body, user };
+  expect((await cluster.server.handle({ ...request, signal: new AbortController().signal })).status).toBe(
+    201,
+  );
+  const { metadata, spec } = await dev.get(Task, { namespace: 'team', name: 'bare' });
+  const queued = {
+    metadata: { labels: { 'gantry.dev/queue': 'own', 'gantry.dev/standalone': 'true' } },
+    spec: { schedulingGates: [{ name: 'gantry.dev/queue' }] },
+  };
+  expect({ metadata, spec }).toMatchObject(queued);
+  const patch = (client: Client, change: Record<string, unknown>) =>
+    client.patch(Task, metadata, { type: 'merge', body: change });
+  const release = { spec: { schedulingGates: null } };
+  await expect(patch(dev, release)).rejects.toThrow(/is removed by the queue controller/);
+  for (const label of Object.keys(queued.metadata.labels))
+    await expect(patch(dev, { metadata: { labels: { [label]: null } } })).rejects.toThrow(/is set by Gantry/);
+  const released = await patch(cluster.clientAs(controllers), release);
+  expect(released.spec.schedulingGates).toBeUndefined();
+
+  const labels = { ...released.metadata.labels, 'gantry.dev/queue': 'other' };
+  const copy = { metadata: { namespace: 'team', name: 'copy', labels }, spec: released.spec };
+  expect(await dev.create(Task, copy)).toMatchObject(queued);
+});
+
+test('a task that claims to be of a job or a framework waits for the queue as well, and does not grow', async () => {
+  const framework = await cluster.client.create(Framework, {
+    metadata: { namespace: 'team', name: 'claimed' },
+  });
+  const labels = { 'gantry.dev/job': 'small', 'gantry.dev/framework': 'claimed' };
+  const asking = (cpu: string) => ({
+    containers: [{ name: 'main', command: ['true'], resources: { requests: { cpu } } }],
+  });
+  const { metadata, spec } = await dev.create(Task, {
+    metadata: { namespace: 'team', name: 'impostor', labels, ownerReferences: [ownerReference(framework)] },
+    spec: { ...asking('100m'), job: 'small' },
+  });
+  expect(spec.schedulingGates).toEqual([{ name: 'gantry.dev/queue' }]);
+  await expect(
+    dev.patch(Task, metadata, { type: 'merge', body: { spec: asking('200m') } }, { subresource: 'resize' }),
+  ).rejects.toThrow(/queue own counts cpu 100m for this task/);
+});

@@ -1,0 +1,129 @@
+/**
+ * A queue is charged for the units of a Reservation. Tasks that use the Reservation are not charged again as far as they fit into these
+ * units: they are "covered". Pure.
+ *
+ * The scheduler may still place a covered task elsewhere, and it is then charged in full. If that puts the queue over its limit, the queue
+ * gives up its units, so that a Reservation never adds to what a queue can hold.
+ */
+
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
+import {
+  chooseUnit,
+  reservationOf,
+  type UnitRoom,
+  unitIn,
+  unitRooms,
+} from '../../api/kinds/reservations/reservation-units.ts';
+import type { Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
+import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import type { QueueTerms } from './ledger.ts';
+import { type Applicant, byTurn, type Leftover } from './share-out.ts';
+
+export interface Cover {
+  /** Of the tasks that the applicant holds. */
+  held: number;
+  /** Further tasks that it can have at no charge. */
+  more: number;
+}
+
+export interface Coverage {
+  /** By uid of the applicant. */
+  covers: ReadonlyMap<string, Cover>;
+  /** Whether the queue must give up its units. */
+  isOverdrawn: boolean;
+}
+
+/** All of one queue. */
+export interface QueueContent {
+  applicants: readonly Applicant[];
+  tasks: readonly Task[];
+  /** What is counted beside the applicants, and does not end by itself. */
+  launched: readonly Leftover[];
+}
+
+/** The units that hold capacity on a node at the expense of a queue. */
+export function placedUnits(tasks: readonly Task[]): Task[] {
+  return tasks.filter(
+    (task) =>
+      isStandalone(task) &&
+      task.spec.reservation !== undefined &&
+      task.spec.nodeName !== undefined &&
+      task.metadata.deletionTimestamp === undefined &&
+      !isTerminal(task.status.phase),
+  );
+}
+
+export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched }: QueueContent): Coverage {
+  const covers = new Map<string, Cover>();
+  const units = placedUnits(tasks);
+  if (units.length === 0) return { covers, isOverdrawn: false };
+  const bound = tasks.filter(
+    ({ spec, status }) =>
+      spec.reservation === undefined && spec.nodeName !== undefined && !isTerminal(status.phase),
+  );
+  const rooms = unitRooms([...units, ...bound]);
+  const roomsOf = ({ reservation }: Applicant): UnitRoom[] =>
+    units.filter((unit) => reservationOf(unit) === reservation).map((unit) => rooms.get(keyOf(unit))!);
+  const users = applicants.filter(({ reservation }) => reservation !== undefined).sort(byTurn);
+  for (const user of users) {
+    const own = bound.filter((task) => applicantUid(task) === user.uid);
+    const inside = own.filter((task) => unitIn(rooms, task)).length;
+    const held = inside + fill(roomsOf(user), user.requests, user.held - own.length);
+    covers.set(user.uid, { held: Math.min(held, user.held), more: 0 });
+  }
+
+  const usage = (countOf: (applicant: Applicant) => number): ResourceAmounts => {
+    const used: ResourceAmounts = {};
+    for (const { requests } of launched) addAmounts(used, requests);
+    for (const applicant of applicants) {
+      const covered = Math.min(countOf(applicant), covers.get(applicant.uid)?.held ?? 0);
+      addAmounts(used, applicant.requests, countOf(applicant) - covered);
+      addAmounts(used, { pods: covered });
+    }
+    return used;
+  };
+  const exceeds = (used: ResourceAmounts): boolean =>
+    Object.entries(limit).some(([name, most]) => (used[name] ?? 0) > most);
+  if (exceeds(usage(({ tasks: admitted, wanted }) => Math.min(admitted, wanted))))
+    return { covers: new Map(), isOverdrawn: true };
+  const used = usage(({ held }) => held);
+  if (exceeds(used)) return { covers, isOverdrawn: false };
+
+  // A unit holds resources, not places in the limit of pods.
+  let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
+  for (const user of users) {
+    const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));
+    covers.get(user.uid)!.more = more;
+    podsLeft -= more;
+  }
+  return { covers, isOverdrawn: false };
+}
+
+function applicantUid(task: Task): string | undefined {
+  return isStandalone(task) ? task.metadata.uid : controllerOf(task)?.uid;
+}
+
+/** Puts up to `most` tasks into the units, as binding would; gives how many fit. */
+function fill(rooms: readonly UnitRoom[], requests: ResourceAmounts, most: number): number {
+  let count = 0;
+  for (; count < most; count++) {
+    const room = chooseUnit(rooms, requests);
+    if (!room) break;
+    addAmounts(room.inside, requests);
+  }
+  return count;
+}
+
+/** The part of an applicant that competes for the queue's share. */
+export function uncoveredPart(applicant: Applicant, { held, more }: Cover): Applicant {
+  const { wanted, minMember, tasks } = applicant;
+  return {
+    ...applicant,
+    wanted: Math.max(0, wanted - held - more),
+    minMember: Math.max(1, minMember - held - more),
+    tasks: Math.max(0, tasks - held),
+    held: applicant.held - held,
+  };
+}

@@ -1,0 +1,198 @@
+/** Tasks without a job and Reservations in the queue of their namespace, with the real API server and scheduler on a virtual clock. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Job, Namespace, Queue, Reservation, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { silentLogger } from '../../../api/meta/logger.ts';
+import type { Client } from '../../../client/client.ts';
+import { interceptClient } from '../../../client/client-interceptor.ts';
+import { ControllerRuntime } from '../../../client/runtime.ts';
+import { jobController } from '../../../controllers/job/reconcile.ts';
+import { queueController } from '../../../controllers/queue/reconcile.ts';
+import { reservationController } from '../../../controllers/reservation/reconcile.ts';
+import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+
+const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
+
+let cell: SchedulerCell;
+let client: Client;
+let runtime: ControllerRuntime;
+/** Transactions that are still to fail: before they are sent, or after they were stored. */
+let faults: ('before' | 'after')[];
+
+beforeEach(async () => {
+  cell = await SchedulerCell.open();
+  const { clock, random, clientAs } = cell.cluster;
+  client = cell.cluster.client;
+  faults = [];
+  const faulty = interceptClient(clientAs(controllers), {
+    call: async ({ verb }, proceed) => {
+      const fault = verb === 'transact' ? faults.shift() : undefined;
+      if (fault === undefined) return proceed();
+      if (fault === 'after') await proceed();
+      throw new Error('the controller is killed');
+    },
+  });
+  runtime = new ControllerRuntime({ logger: silentLogger, client: faulty, clock, random, component: 'test' })
+    .add(queueController)
+    .add(reservationController)
+    .add(jobController());
+  const started = runtime.start();
+  await cell.cluster.until(() => runtime.hasSynced);
+  await started;
+  cell.startScheduler();
+  // Each has 4 CPUs.
+  for (const name of ['n1', 'n2']) await cell.createNode(name);
+});
+afterEach(async () => {
+  await runtime.stop({ graceMs: 0 });
+  await cell.close();
+});
+
+/** A namespace with a queue of the same name. */
+async function team(name: string, spec: Partial<Queue['spec']>): Promise<void> {
+  await client.create(Queue, { metadata: { name }, spec });
+  await client.create(Namespace, { metadata: { name, labels: { 'gantry.dev/queue': name } } });
+}
+
+const asking = (cpu: string) => ({
+  containers: [{ name: 'main', command: ['sleep', '1d'], resources: { requests: { cpu } } }],
+});
+const createTask = (namespace: string, name: string, cpu: string, more: object = {}) =>
+  client.create(Task, { metadata: { namespace, name }, spec: { ...asking(cpu), ...more } });
+const createJob = (namespace: string, name: string, replicas: number, template: object) =>
+  client.create(Job, {
+    metadata: { namespace, name },
+    spec: { type: 'Service', replicas, template } as never,
+  });
+const night = { namespace: 'a', name: 'night' };
+const reserve = (count: number, cpu: string, more: object = {}) =>
+  client.create(Reservation, { metadata: night, spec: { count, resources: { cpu }, ...more } });
+const usingNight = (cpu: string, more: object = {}) => ({
+  metadata: { labels: { 'gantry.dev/reservation': 'night' } },
+  spec: { ...asking(cpu), ...more },
+});
+const accepted = async () =>
+  conditionOf((await client.get(Reservation, night)).status.conditions, 'Accepted');
+const statusOf = async (name: string) => (await client.get(Queue, { name })).status;
+
+/** When everything has settled: the tasks that have a node and are not being deleted. */
+async function placed(namespace: string): Promise<string[]> {
+  for (let step = 0; step < 40; step++) await cell.cluster.clock.advance(100);
+  const { items } = await client.list(Task, { namespace });
+  return items
+    .filter(({ metadata, spec }) => spec.nodeName !== undefined && metadata.deletionTimestamp === undefined)
+    .map(({ metadata }) => metadata.name);
+}
+
+const end = (namespace: string, name: string) =>
+  cell.cluster.clientAs(controllers).delete(Task, { namespace, name }, { gracePeriodSeconds: 0 });
+
+test('tasks without a job share the limit with jobs, and wait until there is capacity', async () => {
+  await team('a', { limit: { cpu: '2' } });
+  await createTask('a', 'first', '1');
+  await createJob('a', 'web', 1, { spec: asking('1') });
+  expect(await placed('a')).toEqual(['first', 'web-0-0']);
+  await createTask('a', 'second', '1');
+  expect(await placed('a')).toEqual(['first', 'web-0-0']);
+  expect(await statusOf('a')).toMatchObject({ used: { cpu: '2' }, admitted: 2, waiting: 1 });
+  await client.delete(Task, { namespace: 'a', name: 'first' });
+  expect(await placed('a')).toEqual(['web-0-0']);
+  await end('a', 'first');
+  expect(await placed('a')).toEqual(['second', 'web-0-0']);
+});
+
+test('a task with a gate of its own takes nothing from the queue until that is removed', async () => {
+  await team('a', {});
+  const { metadata } = await createTask('a', 'held', '1', {
+    schedulingGates: [{ name: 'example.com/hold' }],
+  });
+  expect(await placed('a')).toEqual([]);
+  expect((await statusOf('a')).used).toEqual({});
+  await client.patch(Task, metadata, {
+    type: 'json',
+    body: [{ op: 'remove', path: '/spec/schedulingGates/0' }],
+  });
+  expect(await placed('a')).toEqual(['held']);
+});
+
+test.each([[[]], [['before']], [['after']], [['after', 'before', 'after']]] as (typeof faults)[][])(
+  "a task without a job gives back another queue's guarantee, with transactions that fail: %j",
+  async (failures) => {
+    await team('a', {});
+    await team('b', { guaranteed: { cpu: '2' } });
+    await createTask('a', 'borrower', '2', { priorityClassName: 'production' });
+    expect(await placed('a')).toEqual(['borrower']);
+    faults = [...failures];
+    await createJob('b', 'web', 1, { spec: asking('2') });
+    expect([await placed('a'), await placed('b')]).toEqual([[], []]);
+    await end('a', 'borrower');
+    expect(await placed('b')).toEqual(['web-0-0']);
+    expect(faults).toEqual([]);
+  },
+);
+
+test('a Reservation beyond the limit of its queue preempts nothing, and says what it waits for', async () => {
+  await team('a', { limit: { cpu: '500m' } });
+  await team('b', { guaranteed: { cpu: '3' } });
+  await createJob('b', 'web', 3, { spec: { ...asking('800m'), priorityClassName: 'production' } });
+  await placed('b');
+  await reserve(2, '3900m', { priorityClassName: 'system-node-critical' });
+  expect([await placed('a'), await placed('b')]).toEqual([[], ['web-0-0', 'web-1-0', 'web-2-0']]);
+  expect(await accepted()).toMatchObject({
+    reason: 'Waiting',
+    message: expect.stringContaining('queue "a" has not admitted 2 of its units'),
+  });
+});
+
+test('units count in the queue, and the tasks that use them do not count again', async () => {
+  await team('a', { limit: { cpu: '4' } });
+  await reserve(2, '2');
+  await placed('a');
+  expect([(await accepted())?.reason, (await statusOf('a')).used['cpu']]).toEqual(['Kept', '4']);
+  await createJob('a', 'other', 1, { spec: asking('1') });
+  await createJob('a', 'run', 5, usingNight('1'));
+  const running = ['run-0-0', 'run-1-0', 'run-2-0', 'run-3-0'];
+  expect(await placed('a')).toEqual(['night-unit-0', 'night-unit-1', ...running]);
+  expect(await statusOf('a')).toMatchObject({ used: { cpu: '4', pods: '6' }, waiting: 2 });
+  for (const name of ['night-unit-0', 'night-unit-1']) await end('a', name);
+  expect(await placed('a')).toEqual(running);
+  expect((await statusOf('a')).used['cpu']).toBe('4');
+});
+
+test('a queue gives up its units when tasks that were to use them run elsewhere', async () => {
+  await team('a', { limit: { cpu: '2' } });
+  const on = (node: string) => ({ nodeSelector: { 'kubernetes.io/hostname': node } });
+  await reserve(1, '2', on('n1'));
+  expect(await placed('a')).toEqual(['night-unit-0']);
+  for (const name of ['one', 'two']) await createJob('a', name, 1, usingNight('2', on('n2')));
+  expect(await placed('a')).toEqual([expect.stringMatching(/^(one|two)-0-0$/)]);
+  expect([(await accepted())?.reason, (await statusOf('a')).used['cpu']]).toEqual(['Waiting', '2']);
+});
+
+test('a unit that grows is admitted by its queue again', async () => {
+  await team('a', { limit: { cpu: '2' } });
+  await reserve(1, '1');
+  await placed('a');
+  const resize = (cpu: string) =>
+    client.patch(Reservation, night, { type: 'merge', body: { spec: { resources: { cpu } } } });
+  await resize('2');
+  expect([await placed('a'), (await statusOf('a')).used['cpu']]).toEqual([['night-unit-0'], '2']);
+  await resize('3');
+  expect([await placed('a'), (await accepted())?.reason]).toEqual([[], 'Waiting']);
+});
+
+test('a ResourceQuota counts units and tasks without a job together', async () => {
+  await team('a', {});
+  await client.create(ResourceQuota, {
+    metadata: { namespace: 'a', name: 'q' },
+    spec: { hard: { cpu: '2' } },
+  });
+  await createTask('a', 'bare', '1');
+  await reserve(2, '1');
+  expect(await placed('a')).toEqual(['bare', 'night-unit-0']);
+  expect(await accepted()).toMatchObject({
+    reason: 'NotAllowed',
+    message: expect.stringContaining('exceeded quota'),
+  });
+  await expect(createTask('a', 'more', '1')).rejects.toThrow(/exceeded quota/);
+});
