@@ -133,7 +133,7 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
 const settings = (place: Place, generation: string, paths = pathsIn(place)): string => `global
   description ${generation}
   log stdout format raw local0 info
-  stats socket ${paths.worker} mode 600 level admin
+  stats socket ${paths.worker} mode 600 level admin expose-fd listeners
 ${place.user === undefined ? '' : `  uid ${place.user}\n  gid ${place.user}\n`}  expose-experimental-directives
   mworker-max-reloads 50
   noreuseport

@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
-import { type IncomingHttpHeaders, request } from 'node:http';
+import { get as httpGet, type IncomingHttpHeaders, request } from 'node:http';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { connect as connectTls } from 'node:tls';
@@ -480,6 +480,32 @@ it('no other process of the same user can listen on its ports with SO_REUSEPORT'
     print bind($s, sockaddr_in($ARGV[0], INADDR_LOOPBACK)) && listen($s, 1) ? 'listens' : $!{EADDRINUSE} ? 'in use' : $!`;
   for (const port of Object.values(proxy.ports))
     expect(execFileSync('perl', ['-e', listen, String(port)], { encoding: 'utf8' })).toBe('in use');
+});
+
+it('a reload refuses no new connection', async () => {
+  const routes = routesWith(usual);
+  const statusOfNew = (): Promise<number | string | undefined> =>
+    new Promise((resolve) => {
+      const options = {
+        host: '127.0.0.1',
+        port: proxy.ports.http,
+        agent: false,
+        headers: { host: 'shop.example' },
+      };
+      httpGet(options, (response) => resolve(response.resume().statusCode)).on('error', ({ message }) =>
+        resolve(message),
+      );
+    });
+  await proxy.driver.apply(routes);
+  let isOver = false;
+  const answers = new Set<unknown>();
+  const clients = Array.from({ length: 4 }, async () => {
+    while (!isOver) answers.add(await statusOfNew());
+  });
+  for (let n = 0; n < 6; n++) await proxy.driver.apply(routes, { tidily: true });
+  isOver = true;
+  await Promise.all(clients);
+  expect(answers).toEqual(new Set([200]));
 });
 
 it('names without a certificate get one that nobody has signed', async () => {
