@@ -25,7 +25,9 @@ import { Grants } from './access/grants.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { withoutRemovedNodes } from './access/removed-nodes.ts';
 import { RequestLimits } from './access/request-limits.ts';
+import { closeRevokedConnections, withoutRevoked } from './access/revoked-certificates.ts';
 import { ServiceAccountTokens, type TokenKeys, tokenAudience } from './access/service-account-tokens.ts';
+import { TokenStreams } from './access/token-streams.ts';
 import { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import { NodeSummaries } from './agents/node-summary.ts';
@@ -58,7 +60,7 @@ import { defaultServiceCidr } from './upkeep/kubernetes-service-names.ts';
 import { raiseLimitsOfLargeNamespaces } from './upkeep/large-namespaces.ts';
 import { HistoryTrimmer } from './upkeep/old-versions.ts';
 import { QuotaStatus } from './upkeep/quota-status.ts';
-import { TokenKeyExchange } from './upkeep/token-keys.ts';
+import { type SaveTokenKeys, TokenKeyExchange } from './upkeep/token-keys.ts';
 import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
@@ -90,6 +92,8 @@ export interface ApiServerOptions {
   storage?: StorageSettings;
   /** What tokens of service accounts are signed with. */
   tokenKeys?: TokenKeys;
+  /** Called when a rotation replaces them; absent: the new keys end with this server. */
+  saveTokenKeys?: SaveTokenKeys;
   /** What Secrets are encrypted with; absent: they are stored in plain. */
   secretKeys?: KeyRing;
   /** Range of the services' addresses, or with a comma one of each IP family; must be no one else's. Default 10.96.0.0/16. */
@@ -130,7 +134,10 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   let closing = false;
   const pipeline: Pipeline = {
     backend,
-    authenticator: withoutRemovedNodes(withTokens(options.authenticator, tokenUsers(backend)), cache),
+    authenticator: withoutRevoked(
+      withoutRemovedNodes(withTokens(options.authenticator, tokenUsers(backend)), cache),
+      cache,
+    ),
     issuers: options.issuers,
     documents: new ApiDocuments(backend.kinds),
     limits: new RequestLimits(new InFlightLimits(backend.metrics, options.capacities), backend.grants),
@@ -140,11 +147,14 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     version: versionInfo(),
   };
   const listeners: Listener[] = [];
+  const revocations = closeRevokedConnections(backend, listeners);
+  const tokenStreams = new TokenStreams(backend, pipeline.authenticator);
   let kubernetesService: KubernetesService | undefined;
   let tokenKeys: TokenKeyExchange | undefined;
   let apiServices: ApiServices | undefined;
   const handle = async (request: ApiRequest): Promise<ApiResponse> => {
     const response = await handleRequest(pipeline, request);
+    tokenStreams.add(request, response);
     tellServers(request, response, kubernetesService?.servers ?? []);
     return response;
   };
@@ -173,11 +183,12 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     advertise(own, authority) {
       kubernetesService = new KubernetesService(backend, own, authority);
       kubernetesService.start();
-      tokenKeys = new TokenKeyExchange(backend, own);
+      tokenKeys = new TokenKeyExchange(backend, own, options.saveTokenKeys);
       tokenKeys.start();
     },
     aggregate(clientCa) {
-      apiServices = new ApiServices(backend, pipeline.documents, clientCa);
+      const current = (): string => options.ownCertificates?.()['ca.crt'] ?? clientCa;
+      apiServices = new ApiServices(backend, pipeline.documents, current);
       apiServices.start();
     },
     async close() {
@@ -195,6 +206,8 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           measurements,
           kubernetesService,
           tokenKeys,
+          revocations,
+          tokenStreams,
         ].map((part) => part?.stop()),
       );
       backend.extensions.close();

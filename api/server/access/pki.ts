@@ -111,7 +111,8 @@ function validity(days: number): { notBefore: Date; notAfter: Date } {
 }
 
 async function importSigningKey(x509: X509, keyPem: string): Promise<webcrypto.CryptoKey> {
-  const [der] = x509.PemConverter.decode(keyPem);
+  // The file may have the certificate too (client/access/identity-files.ts).
+  const [der] = x509.PemConverter.decode(keyPem.slice(Math.max(0, keyPem.indexOf('-----BEGIN PRIVATE KEY'))));
   if (der === undefined) throw new ApiError('BadRequest', 'the key of the certificate authority is not PEM');
   return webcrypto.subtle.importKey('pkcs8', der, keyAlgorithm, false, ['sign']);
 }

@@ -30,7 +30,7 @@ const ofCustomKinds = 'true';
 export class ApiServices {
   readonly #backend: Backend;
   readonly #documents: ApiDocuments;
-  readonly #clientCa: string;
+  readonly #clientCa: () => string;
   readonly #loop: Loop;
   /** By name of the APIService, as the server last told. */
   readonly #foreign = new Map<string, ForeignResource[]>();
@@ -38,7 +38,7 @@ export class ApiServices {
   #unsubscribe: (() => void)[] = [];
 
   /** `clientCa`: PEM of the authority of the cluster's users. */
-  constructor(backend: Backend, documents: ApiDocuments, clientCa: string) {
+  constructor(backend: Backend, documents: ApiDocuments, clientCa: () => string) {
     const { clock, logger } = backend;
     this.#backend = backend;
     this.#documents = documents;
@@ -64,7 +64,7 @@ export class ApiServices {
   }
 
   async #settle(signal: AbortSignal): Promise<void> {
-    await publishFrontProxy(this.#backend, this.#clientCa);
+    await publishFrontProxy(this.#backend, this.#clientCa());
     await this.#ensureLocal();
     const services = [...this.#backend.cache.kind(names.APIService).list()].map((object) =>
       object.fact(readService),
