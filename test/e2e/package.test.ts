@@ -27,7 +27,8 @@ let archive = '';
 const build = (): number => statSync(join(root, 'dist')).ino;
 let buildBefore = 0;
 beforeAll(async () => {
-  await execa('npm', ['run', 'build'], { cwd: root });
+  // Builds only if the build is stale: other test files are copying and running dist/ meanwhile.
+  await execa(join(root, 'gantry'), ['version', '--client']);
   buildBefore = build();
   await npm(root, 'pack', '--pack-destination', scratch);
   archive = join(scratch, readdirSync(scratch).find((name) => name.endsWith('.tgz')) ?? 'missing.tgz');

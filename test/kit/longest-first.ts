@@ -1,18 +1,32 @@
-/** Vitest takes large files for long ones. These are short and take minutes: begun last, each would keep one core busy and the others idle. */
+/** Vitest starts the largest files first. These take minutes whatever their size: started last, they would run alone. */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
+/** In the order in which they start. Files that mostly compute alternate with files that mostly wait. */
 const longest = [
-  'test/api/server/kubectl-matrix.test.ts',
-  'test/controllers/kubernetes/same-as-kubernetes.test.ts',
-  'test/e2e/systemd.test.ts',
   'test/e2e/smoke.test.ts',
+  'test/e2e/systemd.test.ts',
+  'test/controllers/kubernetes/same-as-kubernetes.test.ts',
+  'test/e2e/manifests.test.ts',
+  'test/e2e/nodeagent/drivers.test.ts',
+  'test/e2e/survival.test.ts',
+  'test/e2e/exec.test.ts',
+  'test/e2e/package.test.ts',
+  'test/e2e/network.test.ts',
+  'test/e2e/several-servers.test.ts',
+  'test/api/server/kubectl-matrix.test.ts',
+  'test/e2e/several-machines.test.ts',
+  'test/e2e/upgrade.test.ts',
+  'test/e2e/scaling.test.ts',
+  'test/e2e/lent-room.test.ts',
 ];
+
+function rankOf({ moduleId }: TestSpecification): number {
+  const index = longest.findIndex((path) => moduleId.endsWith(path));
+  return index < 0 ? longest.length : index;
+}
 
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification): boolean =>
-      longest.some((path) => moduleId.endsWith(path));
-    const sorted = await super.sort(files);
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    return (await super.sort(files)).sort((left, right) => rankOf(left) - rankOf(right));
   }
 }
