@@ -114,7 +114,8 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
-  requireVisibleToNode(call, old);
+  // A node reports demand for jobs that it may not read. That request has no body that could probe the job.
+  if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;
   checkPreconditions(served.kind, old, { uid, resourceVersion });
