@@ -95,8 +95,11 @@ export const localClusterRows: readonly CommandRow[] = [
   },
   {
     name: 'down',
-    summary: 'stop a local cluster and remove everything that belongs to it',
-    flags: [{ flags: '--keep-data', description: "keep its data for the next 'gantry up'" }],
+    summary: 'stop a local cluster and remove it; the data of its volumes is kept',
+    flags: [
+      { flags: '--keep-data', description: "keep the whole cluster for the next 'gantry up'" },
+      { flags: '--delete-volumes', description: 'delete the data of its persistent volumes too' },
+    ],
     load: async () => (await import('./commands/local-cluster.ts')).down,
   },
   {
@@ -227,13 +230,18 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'leave',
-    summary: 'take this machine out of its cluster, and remove everything of Gantry from it',
+    summary: 'take this machine out of its cluster, and remove its certificates, store, images and logs',
     flags: [
       { flags: '--timeout <duration>', description: 'how long its tasks may take to end', default: '40s' },
       {
         flags: '--force',
-        description: 'also when the cluster ends with this machine, and its data are lost',
+        description: 'leave even if this is the only server, which deletes the store; volume data is kept',
       },
+      {
+        flags: '--keep-volumes',
+        description: 'leave even if it holds volume data, and keep that on its disk',
+      },
+      { flags: '--delete-volumes', description: 'leave even if it holds volume data, and delete that' },
       ...directoryFlags,
     ],
     load: async () => (await import('./commands/machine.ts')).leave,

@@ -1,15 +1,18 @@
 /**
  * `gantry down`: ends a cluster and leaves nothing of it: processes, containers, mounts, cgroups,
- * namespaces, the context in the user's kubeconfig, and (unless kept) its data. Only what was recorded is
+ * namespaces, the context in the user's kubeconfig, and (unless kept) its store. The data of persistent volumes
+ * is deleted only on request (kept-volumes.ts). Only what was recorded is
  * touched, and processes only if pid and start time still match.
  */
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ApiError } from '../api/meta/api-error.ts';
 import type { Clock } from '../api/meta/clock.ts';
 import { removeContext } from '../client/access/kubeconfig-file.ts';
 import { destroyNode, removeCgroup } from '../nodeagent/destroy.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 import { endParts } from './ended-parts.ts';
+import { clusterVolumes, keepVolumes } from './kept-volumes.ts';
 import { withMachineLock } from './machine/machine-lock.ts';
 import { removeBridge, removeNamespace } from './machine/network.ts';
 import type { DownOptions, Output } from './options.ts';
@@ -31,9 +34,14 @@ export function down(options: DownOptions, context: DownContext): Promise<number
 }
 
 async function removeCluster(
-  { keepData = false }: DownOptions,
+  { keepData = false, deleteVolumes = false }: DownOptions,
   { home, clock, output }: DownContext,
 ): Promise<number> {
+  if (keepData && deleteVolumes)
+    throw new ApiError(
+      'BadRequest',
+      '--keep-data and --delete-volumes contradict each other; give one of them',
+    );
   const record = await readRecord(home);
   if (!record) {
     output.out(`${await noSuchCluster(home)}; there is nothing to remove\n`);
@@ -42,27 +50,31 @@ async function removeCluster(
   const steps = new Steps(4, output, clock);
   await steps.run('end the parts', async (note) => note(await endParts(home, clock)));
   await steps.run('remove containers', async () => {
+    const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
     await Promise.all(
       record.nodes.map((node) =>
         destroyNode({
           rootDirectory: nodeDirectory(home, node),
           runDirectory: nodeRunDirectory(home, node),
           cgroupParent: nodeCgroup(home, node),
-          graceMs: keepData ? containerGraceMs : 0,
+          graceMs: keepsData ? containerGraceMs : 0,
         }),
       ),
     );
     await removeCgroup(clusterCgroup(home));
   });
   await steps.run('remove the network', () => removeNetwork(record));
-  await steps.run(keepData ? 'keep the data' : 'remove the data', async (note) => {
+  const kept = await steps.run(keepData ? 'keep the data' : 'remove the data', async (note) => {
     for (const file of record.kubeconfigs ?? []) await removeContext(file, home.contextName);
     await rm(home.runDirectory, { recursive: true, force: true });
     await removeIfEmpty(dirname(home.runDirectory));
     await rm(home.partsFile, { force: true });
+    const volumes = keepData || deleteVolumes ? '' : await keepVolumes(home, record);
     if (!keepData) await rm(home.directory, { recursive: true, force: true });
     note(home.directory);
+    return volumes;
   });
+  if (kept !== '') output.out(kept);
   return 0;
 }
 

@@ -79,6 +79,8 @@ export interface DownOptions {
   name: string;
   /** Keep store, logs and images for the next `up`. */
   keepData?: boolean;
+  /** Delete the data of persistent volumes too. */
+  deleteVolumes?: boolean;
 }
 
 export interface StatusOptions {
@@ -101,8 +103,12 @@ export interface UpgradeFlags extends DirectoryFlags {
 export interface LeaveFlags extends DirectoryFlags {
   /** How long its tasks may take to end. */
   timeout: string;
-  /** Also when the cluster ends with it. */
+  /** Also when the cluster ends with it. Implies `keepVolumes`, unless `deleteVolumes` is set. */
   force?: boolean;
+  /** Leave although the machine holds volume data, which stays on its disk. */
+  keepVolumes?: boolean;
+  /** Leave, and delete the data of the volumes on this machine. */
+  deleteVolumes?: boolean;
 }
 
 /** What the commands of a machine take. */

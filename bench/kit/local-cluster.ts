@@ -36,7 +36,7 @@ export async function onLocalCluster<T>(
       client.close();
     }
   } finally {
-    await execa(gantry, ['down', '--name', 'bench'], { env, reject: false });
+    await execa(gantry, ['down', '--delete-volumes', '--name', 'bench'], { env, reject: false });
     rmSync(scratch, { recursive: true, force: true });
   }
 }

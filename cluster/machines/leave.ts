@@ -1,8 +1,9 @@
 /**
  * `gantry leave`: takes this machine out of its cluster, and everything of Gantry away from it again. Run again, it goes on
- * where it was cut off: what the machine is, is forgotten last.
+ * where it was cut off: what the machine is, is forgotten last. The data of persistent volumes is deleted only with
+ * `--delete-volumes`.
  */
-import { readdir, rm, rmdir } from 'node:fs/promises';
+import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -15,6 +16,13 @@ import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
+import {
+  persistentDirectoryIn,
+  recordDirectoryIn,
+  storedVolumes,
+  volumeLines,
+} from '../../nodeagent/volumes/stored-volumes.ts';
+import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
 import { endParts } from '../ended-parts.ts';
 import { signal } from '../machine/process-identity.ts';
 import type { LeaveFlags } from '../options.ts';
@@ -28,13 +36,26 @@ import { endUnit, usesSystemd } from './started-machine.ts';
 
 const deadlineMs = 5000;
 const pollMs = 200;
+/** For containers that still run and whose volumes are kept. */
+const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
 
 export async function leaveCluster(flags: LeaveFlags, context: MachineContext): Promise<number> {
   const { home, clock, output } = context;
+  if (flags.keepVolumes && flags.deleteVolumes)
+    throw new ApiError(
+      'BadRequest',
+      '--keep-volumes and --delete-volumes contradict each other; give one of them',
+    );
   const machine = await readMachine(home);
+  const volumes = await storedVolumes(home.nodeRoot);
   if (!machine) {
     output.out(`this machine is in no cluster: there is no ${home.recordFile}\n`);
+    if (volumes.length > 0 && flags.deleteVolumes) {
+      for (const directory of volumeDirectories(home)) await removeFiles(directory);
+      for (const directory of [home.nodeRoot, home.data]) await rmdir(directory).catch(() => undefined);
+      output.out(`The data of these volumes was deleted:\n${volumeLines(volumes)}`);
+    }
     return 0;
   }
   const timeoutMs = parseDuration(flags.timeout, '--timeout');
@@ -45,7 +66,12 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   if (machine.server && others.length === 0 && !flags.force)
     throw new ApiError(
       'Conflict',
-      `this machine has the only server of cluster ${machine.cluster}: the cluster ends with it, and all its data are lost; --force does it`,
+      `this machine has the only server of cluster ${machine.cluster}: the cluster ends with it, and its store is deleted; --force does it`,
+    );
+  if (volumes.length > 0 && !flags.force && !flags.keepVolumes && !flags.deleteVolumes)
+    throw new ApiError(
+      'Conflict',
+      `this machine holds the only copy of these volumes, and their claims become Lost when it leaves:\n${volumeLines(volumes)}pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it`,
     );
   const steps = new Steps(3, output, clock);
   await steps.run('leave the cluster', async (note) => {
@@ -61,14 +87,21 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
       runDirectory: home.nodeRun,
       isOnMachineNetwork: context.isRoot,
     };
-    await destroyNode({ ...places, cgroupParent: `/gantry/${machine.name}` });
+    const graceMs = volumes.length > 0 && !flags.deleteVolumes ? containerGraceMs : 0;
+    await destroyNode({ ...places, graceMs, cgroupParent: `/gantry/${machine.name}` });
   });
+  // Tasks may have written to a volume until now.
+  const kept = flags.deleteVolumes ? [] : await storedVolumes(home.nodeRoot);
   await steps.run('remove the data', async (note) => {
     for (const file of machine.kubeconfigs ?? [])
       await removeContext(file, context.contextOf(machine.cluster));
-    await removeFiles(home);
+    await removeMachineFiles(home, { keepsVolumes: kept.length > 0 });
     note(`${home.config}, ${home.data}`);
   });
+  if (kept.length > 0)
+    output.out(
+      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join the same cluster under the name ${machine.name}.\nTo delete it, run this command again with --delete-volumes.\n`,
+    );
   return 0;
 }
 
@@ -111,13 +144,25 @@ async function endTasks(
   while (clock.monotonicMs() < endMs && (await isRunning())) await sleep(clock, pollMs);
 }
 
-async function removeFiles(home: MachineHome): Promise<void> {
-  const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
+const volumeDirectories = ({ nodeRoot }: MachineHome): string[] => [
+  persistentDirectoryIn(nodeRoot),
+  recordDirectoryIn(nodeRoot),
+];
+
+async function removeMachineFiles(
+  home: MachineHome,
+  { keepsVolumes }: { keepsVolumes: boolean },
+): Promise<void> {
+  const ofNode = keepsVolumes
+    ? (await readdir(home.nodeRoot))
+        .map((name) => join(home.nodeRoot, name))
+        .filter((path) => !volumeDirectories(home).includes(path))
+    : [home.nodeRoot];
   // Drafts of a write that was cut off carry the file's name.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
-  const own = [home.store, home.nodeRoot, home.logs, home.nodeRun, home.partsFile, home.pki];
-  await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(remove));
-  await remove(home.recordFile);
+  const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
+  await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));
+  await removeFiles(home.recordFile);
   // Somebody may keep other things there.
   for (const directory of [home.config, home.data, home.run]) await rmdir(directory).catch(() => undefined);
 }

@@ -116,7 +116,7 @@ export class LocalCluster {
 
   async remove(): Promise<void> {
     try {
-      if (existsSync(this.directory)) await this.succeed('down', '--name', this.name);
+      if (existsSync(this.directory)) await this.succeed('down', '--delete-volumes', '--name', this.name);
     } finally {
       rmSync(this.#scratch, { recursive: true, force: true });
     }
