@@ -138,6 +138,8 @@ export interface ServerFlags extends MachineFlags {
   acmeAgreeToTerms?: boolean;
   /** Of an authority that not everybody trusts. */
   acmeCaFile?: string;
+  /** Continue as the only etcd member, after a majority of the servers is lost. */
+  recoverQuorum?: boolean;
   /** False: no tasks run here. */
   agent?: boolean;
 }

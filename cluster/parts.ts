@@ -12,6 +12,8 @@ export interface Part {
   name: string;
   command: string;
   args: string[];
+  /** Added to its environment. Unlike an unknown flag, a variable does not stop an earlier build after a downgrade. */
+  env?: Record<string, string>;
   /** Absent: it writes where its supervisor does. */
   logFile?: string;
   /** Where the API server is, for parts that read it from their kubeconfig. */
@@ -31,13 +33,14 @@ export interface Program {
   /** Below dist/. */
   entry: string;
   args: readonly string[];
+  env?: Record<string, string>;
   memoryMb: number;
 }
 
 export function processOf(
   { node, dist }: Installation,
-  { name, entry, args, memoryMb }: Program,
-): Pick<Part, 'name' | 'command' | 'args'> {
+  { name, entry, args, env, memoryMb }: Program,
+): Pick<Part, 'name' | 'command' | 'args' | 'env'> {
   return {
     name,
     command: node,
@@ -48,6 +51,7 @@ export function processOf(
       join(dist, entry),
       ...args,
     ],
+    ...(env ? { env } : {}),
   };
 }
 

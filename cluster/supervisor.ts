@@ -209,7 +209,7 @@ export class Supervisor {
       const child = spawn(part.command, part.args, {
         detached: true,
         stdio: ['ignore', log, log],
-        env: partEnvironment(process.env),
+        env: { ...partEnvironment(process.env), ...part.env },
         cwd: '/',
       });
       child.on('error', (error) =>

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { recoveryAdvice } from '../kinds/nodes/control-plane.ts';
 import { builtinKinds } from '../kinds/registry.ts';
 import { followFiles } from '../meta/certificates/certificate.ts';
@@ -61,9 +61,11 @@ const command = new Command('gantry-apiserver')
     '--store <url>',
     'memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
   )
-  .option(
-    '--etcd-data-dir <dir>',
-    'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
+  .addOption(
+    new Option(
+      '--etcd-data-dir <dir>',
+      'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
+    ).env('GANTRY_ETCD_DATA_DIR'),
   )
   .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
   .option('--port <n>', 'port to listen on; 0 takes any free one', '6443')

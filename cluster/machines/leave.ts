@@ -113,6 +113,8 @@ async function takeLeave(
 ): Promise<string> {
   const { home } = context;
   const { name } = machine;
+  if (machine.server?.member?.isRemoved)
+    return `unless another machine has taken the name, 'gantry remove node/${name}' removes the node`;
   try {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
     try {

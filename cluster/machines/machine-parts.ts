@@ -92,7 +92,6 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
   const dashboardSocket = join(home.run, 'dashboard.sock');
   const apiServer = [
     ...['--store', server.store],
-    ...(server.member ? ['--etcd-data-dir', home.store] : []),
     ...['--bind', '127.0.0.1', '--bind', address],
     ...['--port', String(server.port)],
     ...['--advertise-address', address],
@@ -103,7 +102,13 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
     ...['--dashboard-socket', dashboardSocket],
   ];
   return [
-    { name: 'apiserver', entry: 'api/server/main.js', args: apiServer, memoryMb: 2048 },
+    {
+      name: 'apiserver',
+      entry: 'api/server/main.js',
+      args: apiServer,
+      ...(server.member ? { env: { GANTRY_ETCD_DATA_DIR: home.store } } : {}),
+      memoryMb: 2048,
+    },
     {
       name: 'controllers',
       entry: 'controllers/main.js',

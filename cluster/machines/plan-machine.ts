@@ -133,6 +133,12 @@ function planMachine(
   };
   const given = options.address?.split(',').map((each) => canonicalAddress(each.trim()));
   const wanted = given ?? (known && allAddresses(known));
+  const gone = given ? undefined : wanted?.find((address) => !addresses.includes(address));
+  if (gone !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `this machine no longer has the address ${gone}: give the new one with --address (it has ${addresses.join(', ') || 'none'})`,
+    );
   const [address = '', secondAddress] = addressesOf(wanted, addresses);
   return { place: { name, address, ...(secondAddress === undefined ? {} : { secondAddress }) }, agent };
 }

@@ -113,7 +113,7 @@ type Candidate = Omit<KnownMember, 'id'>;
 
 /** A server of an earlier version has saved no members. */
 async function guessPeers({ address, server }: MachineRecord, home: MachineHome): Promise<Candidate[]> {
-  const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
+  const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'controllers')]);
   const addresses = new Set([...endpointsInUrl(server?.store ?? ''), ...servers].map(addressIn));
   return [...addresses]
     .filter((other) => other !== address)

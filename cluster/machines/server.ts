@@ -109,7 +109,7 @@ function ownUrl({ address, server }: MachineRecord): string {
 /** Refuses to start an etcd member that must not run, and recovers the quorum if the user asked for that. */
 async function prepareMember(
   known: MachineRecord | undefined,
-  options: ServerFlags & { recoverQuorum?: boolean },
+  options: ServerFlags,
   context: MachineContext,
 ): Promise<Recovery | undefined> {
   const { home } = context;

@@ -68,7 +68,10 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   // The read makes sure that the survivor knows that the write is committed.
   expect(await read(first, 'last')).toBe('configmap/last');
   await Promise.all([second.kill(), third.lose()]);
-  expect((await first.tryGantry('status')).stdout).toContain("run 'gantry server --recover-quorum'");
+  // The first row is the error that every request gets.
+  expect((await first.tryGantry('status')).stdout).toMatch(
+    /^API server +NOT WORKING .* 'gantry server --recover-quorum'/m,
+  );
 
   const [, copy = ''] = /earlier data is in (\S+);/.exec((await recover()).stdout) ?? [];
   expect(existsSync(`${copy}/member/snap/db`)).toBe(true);

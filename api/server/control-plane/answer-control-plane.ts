@@ -32,6 +32,7 @@ import type { ApiServerAddress } from '../upkeep/kubernetes-service.ts';
 import type { User } from '../user.ts';
 
 const probeMs = 2000;
+const silent = 'does not respond';
 const recordKey = `${storeRecord.namespace}/${storeRecord.name}`;
 
 export const isControlPlanePath = (path: string): boolean =>
@@ -59,7 +60,7 @@ async function report(backend: Backend): Promise<ControlPlaneReport> {
 
 function reportMember({ name, peerUrl, isLearner, status }: ProbedMember): MemberReport {
   const member = { name, peerUrl, isLearner, isLeader: status?.isLeader ?? false };
-  if (!status) return { ...member, problem: name === '' ? 'has never started' : 'does not respond' };
+  if (!status) return { ...member, problem: name === '' ? 'has never started' : silent };
   return {
     ...member,
     sizeBytes: status.sizeBytes,
@@ -88,11 +89,12 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
       ...(problem ? { problem } : {}),
     };
   });
+  // The registration of a server that has left or moved outlives it by some seconds.
+  const present = (await Promise.all(running)).filter(
+    ({ name, problem }) => name !== undefined || problem !== silent || recorded.length === 0,
+  );
   const missing = recorded.filter(({ address }) => !registered.some((server) => server.address === address));
-  return [
-    ...(await Promise.all(running)),
-    ...missing.map((each) => ({ ...each, problem: 'is not running' })),
-  ];
+  return [...present, ...missing.map((each) => ({ ...each, problem: 'is not running' }))];
 }
 
 async function problemOf({ nodeClient, clock }: Backend, server: string): Promise<string | undefined> {
@@ -108,7 +110,7 @@ async function problemOf({ nodeClient, clock }: Backend, server: string): Promis
   const paths = ['/livez', '/readyz', '/readyz/store-space?verbose'];
   const [live, ready, space = ''] = await Promise.all(paths.map((path) => read(path).catch(() => undefined)));
   timer.cancel();
-  if (live === undefined) return 'does not respond';
+  if (live === undefined) return silent;
   return /^\[!\]store-space warning: (.*)$/m.exec(space)?.[1] ?? (ready ? undefined : 'is not ready');
 }
 

@@ -68,6 +68,7 @@ describe('a server', () => {
     const known = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     known.server!.store = known.server!.store.replace(':2379', ':2379,10.0.0.20:2379');
     const moved = { home, facts: { ...facts, addresses: ['10.0.0.33'] } };
+    expect(() => planServer(known, options, moved)).toThrow('no longer has the address 10.0.0.10');
     const { server } = planServer(known, { ...options, address: '10.0.0.33' }, moved);
     expect(server?.store).toBe(known.server!.store.replace('10.0.0.10', '10.0.0.33'));
   });

@@ -1,5 +1,7 @@
 /** The requests of the isolation tests, generated from the server's own discovery documents. */
+
 import { measuredThings } from '../../../../api/kinds/measurements.ts';
+import { controlPlanePath, serverPath } from '../../../../api/kinds/nodes/control-plane.ts';
 import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
 import { sourceFiles, textOf } from '../../../structure/source-tree.ts';
 import type { TestServer } from '../test-server.ts';
@@ -89,7 +91,13 @@ function readQueries({ namespace, revision, atMs, uids }: Guesses) {
 
 /** Paths that are no resources: those that `GET /` lists, and those that it does not. */
 export async function nonResourceRequests(server: TestServer, { namespace }: Guesses): Promise<Request[]> {
-  const paths = new Set(['/', ...(await rootPaths(server)), ...unlistedPaths]);
+  const paths = new Set([
+    '/',
+    ...(await rootPaths(server)),
+    ...unlistedPaths,
+    controlPlanePath,
+    serverPath('n1'),
+  ]);
   const methods = ['GET', 'POST', 'PUT', 'DELETE'];
   const plain = [...paths].flatMap((url) => methods.map((method) => ({ method, url })));
   const urls = [namespace, 'team-a', ''].flatMap((asked) => [
