@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { recoveryAdvice } from '../kinds/nodes/control-plane.ts';
 import { builtinKinds } from '../kinds/registry.ts';
-import { followFiles } from '../meta/certificates/certificate.ts';
+import { followFiles, rereadMs } from '../meta/certificates/certificate.ts';
 import { systemClock } from '../meta/clock.ts';
 import { familyOf, parseRanges, rangeFamily } from '../meta/ip-address.ts';
 import type { Loop } from '../meta/loop.ts';
@@ -14,7 +14,6 @@ import { processLogger } from '../meta/process-logger.ts';
 import { connectToEtcd, openStore } from '../store/open-store.ts';
 import { type AuditLog, fileAuditLog } from './access/audit.ts';
 import { type AuditPolicy, parseAuditPolicy } from './access/audit-policy.ts';
-import { createAuthenticator, loadTokenTable } from './access/authenticate.ts';
 import {
   type IssuerConfig,
   issuerOfFlags,
@@ -26,11 +25,11 @@ import {
   callerIdentity,
   certificatesIn,
   listenerIdentity,
-  readPki,
   readServerFiles,
   type ServerFiles,
 } from './access/server-files.ts';
-import type { TokenKeys } from './access/service-account-tokens.ts';
+import { followTokenFile } from './access/token-file.ts';
+import { readTokenKeys, writeTokenKeys } from './access/token-key-files.ts';
 import { createAgentClient } from './agents/agent-client.ts';
 import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
@@ -128,6 +127,7 @@ async function main(): Promise<void> {
   });
   const { issuers, following } = await tokenIssuers();
   following?.start();
+  const staticTokens = await followTokenFile(flags.tokenFile, { clock: systemClock, logger });
   const nodeClient = createAgentClient(callerIdentity(files));
   const server = createApiServer({
     store,
@@ -137,12 +137,11 @@ async function main(): Promise<void> {
     logger,
     nodeClient,
     serviceCidr: flags.serviceCidr,
-    tokenKeys: await readTokenKeys(),
+    tokenKeys: await readTokenKeys(flags.pkiDir),
+    saveTokenKeys: (keys) => writeTokenKeys(flags.pkiDir, keys),
     secretKeys,
     ownCertificates: () => certificatesIn(files),
-    authenticator: createAuthenticator(
-      flags.tokenFile ? { tokens: await loadTokenTable(flags.tokenFile) } : {},
-    ),
+    authenticator: staticTokens.authenticator,
     issuers,
     dashboardSocket: flags.dashboardSocket,
     ...auditLog(limits),
@@ -174,7 +173,13 @@ async function main(): Promise<void> {
   stopOnSignal(async () => {
     // Not awaited: a defragmentation may take minutes, and etcd finishes it by itself.
     void maintenance?.stop();
-    await Promise.all([renewals.stop(), following?.stop(), followingPolicy?.stop(), server.close()]);
+    await Promise.all([
+      renewals.stop(),
+      following?.stop(),
+      staticTokens.stop(),
+      followingPolicy?.stop(),
+      server.close(),
+    ]);
     nodeClient.close();
     etcd?.close();
     await store.close();
@@ -199,21 +204,21 @@ function refuseForeignAddress({ advertiseAddress, serviceCidr }: Flags): void {
 /** Whoever renews them replaces the files. */
 function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles) => void): Loop {
   const read = (): Promise<ServerFiles> => readServerFiles(flags.pkiDir);
-  return followFiles({ name: 'certificates', read, known, onChange, clock: systemClock, logger });
+  return followFiles({
+    name: 'certificates',
+    read,
+    known,
+    onChange,
+    intervalMs: rereadMs,
+    clock: systemClock,
+    logger,
+  });
 }
 
 /** Whoever supervises this process starts it again, which opens the store anew. */
 function endForStore(): void {
   logger.error('the store takes no more writes until it is opened again: ending');
   process.exit(1);
-}
-
-/** sa.pub has the public keys of former sa.keys, so that their tokens stay good. */
-async function readTokenKeys(): Promise<TokenKeys> {
-  const former = existsSync(join(flags.pkiDir, 'sa.pub'))
-    ? { former: await readPki(flags.pkiDir, 'sa.pub') }
-    : {};
-  return { signing: await readPki(flags.pkiDir, 'sa.key'), ...former };
 }
 
 /** Those of the flags; else those of a file, which is followed, and need not be there unless a flag names it. */
