@@ -1,5 +1,6 @@
-/** The processes of one machine of a cluster: what each is started with. Pure: machine.json in, command lines out. */
+/** The processes of one machine of a cluster: their command lines, from machine.json. */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { defaultServiceCidr } from '../../api/server/upkeep/kubernetes-service-names.ts';
 import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
@@ -50,9 +51,12 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
   return [{ name: 'etcd', command: 'etcd', args }];
 }
 
-/** The files of what a server signs with, in a directory of certificates, without their ending. */
+/**
+ * The files of the CA that a server signs with, without their ending. The first server signs with the root until a rotation
+ * gives it an intermediate CA like the others.
+ */
 export function authorityIn(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
-  return join(directory, hasJoined ? 'authority' : 'ca');
+  return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');
 }
 
 /** With addresses of both IP families, or of IPv6 alone, tasks and services of the cluster have the same. */
