@@ -2,12 +2,13 @@
 
 import type { Client } from '../client/client.ts';
 import type { ChannelSocket } from '../client/transport/channel-socket.ts';
+import type { ApiServerOptions } from './api-server-settings.ts';
 
 export type { MesosFlags } from '../frameworks/serve.ts';
 
 export type Driver = 'auto' | 'oci' | 'cri' | 'unconfined';
 
-export interface UpOptions {
+export interface UpOptions extends ApiServerOptions {
   /** The user's file that the cluster's context goes into; default: where kubectl looks. */
   kubeconfig?: string;
   /** Manifests to apply once the cluster is up. */
@@ -123,7 +124,7 @@ export interface MachineFlags extends DirectoryFlags {
   foreground?: boolean;
 }
 
-export interface ServerFlags extends MachineFlags {
+export interface ServerFlags extends MachineFlags, ApiServerOptions {
   /** Of the cluster. */
   name?: string;
   port?: string;
@@ -144,7 +145,7 @@ export interface ServerFlags extends MachineFlags {
   agent?: boolean;
 }
 
-export interface JoinFlags extends MachineFlags {
+export interface JoinFlags extends MachineFlags, ApiServerOptions {
   /** `<id>.<secret>.<hash>` */
   token?: string;
   /** Where it stands instead; `-`: on standard input. */

@@ -11,7 +11,7 @@ import { chosen } from '../controllers/chosen.ts';
 import { parseFlags } from '../nodeagent/flags.ts';
 import { pluginSets } from '../scheduler/core/profile.ts';
 import { chooseProfile } from '../scheduler/profile-choice.ts';
-import { type ApiServerOptions, checkApiServerSettings, planApiServer } from './api-server-settings.ts';
+import { checkApiServerSettings, planApiServer } from './api-server-settings.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -34,7 +34,7 @@ const defaultMesosPort = 5050;
 export interface Plan {
   home: ClusterHome;
   known: ClusterRecord | undefined;
-  options: UpOptions & ApiServerOptions;
+  options: UpOptions;
   /** Whether nodes can have network namespaces of their own. */
   namespaces: boolean;
   driver: Driver;

@@ -11,7 +11,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { canonicalAddress, familyNames, familyOf } from '../../api/meta/ip-address.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
-import { type ApiServerOptions, planApiServer } from '../api-server-settings.ts';
+import { planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../members/store-member.ts';
 import type { MachineFlags, ServerFlags } from '../options.ts';
 import { usualClusterName } from './cluster-name.ts';
@@ -30,7 +30,7 @@ export const usualServerPort = 6443;
 /** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
 export function planServer(
   known: MachineRecord | undefined,
-  options: ServerFlags & ApiServerOptions,
+  options: ServerFlags,
   { home, facts }: { home: MachineHome; facts: MachineFacts },
 ): MachineRecord {
   if (known && !known.server)

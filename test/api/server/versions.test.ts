@@ -101,6 +101,8 @@ it('where there is no room for both, the past gives way to what is written', () 
 });
 
 it('the oldest go where an object has too many, or all together take too much room', async () => {
+  // Within one namespace: writes/storage-limits.test.ts covers how several share the space.
+  await removeOldVersions(server.store, { perObject: 0, bytes: 0 });
   await configMap('busy', 5);
   await configMap('calm', 1);
   await removeOldVersions(server.store, { perObject: 3, bytes: 1 << 20 });
