@@ -13,9 +13,9 @@
 
 import type { Resource } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../api/meta/clock.ts';
+import { type Clock, sleep, systemClock } from '../api/meta/clock.ts';
 import type { Logger } from '../api/meta/logger.ts';
-import { Loop } from '../api/meta/loop.ts';
+import { type Backoff, backoffMs, Loop } from '../api/meta/loop.ts';
 import type { KubeObject, WatchEvent } from '../api/meta/object-meta.ts';
 import { type Random, systemRandom } from '../api/meta/random.ts';
 import type { Client, ListParameters } from './client.ts';
@@ -50,10 +50,13 @@ export interface ReflectorOptions<T extends KubeObject> {
 
 export type ReflectorState = 'init' | 'list' | 'watch' | 'backoff' | 'stopped';
 
-/** A watch that lived so long was healthy: its end is no reason to back off. */
+/** A watch that lived so long, and did not fail before its first event, was healthy: its end is no reason to back off. */
 const healthyMs = 5_000;
 /** Short enough that a control plane is itself again seconds after its API server came back. */
 const maxBackoffMs = 5_000;
+/** A server that is down refuses at once. One that takes so long to fail is overloaded, and each attempt adds to its load. */
+const slowFailureMs = 2_000;
+const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
 
 export class Reflector<T extends KubeObject> {
   state: ReflectorState = 'init';
@@ -68,6 +71,8 @@ export class Reflector<T extends KubeObject> {
   #version: string | undefined;
   #versionMs = 0;
   #isRestored = false;
+  /** Since the server last sent anything. */
+  #slowFailures = 0;
 
   constructor(options: ReflectorOptions<T>) {
     const { clock = systemClock, random = systemRandom, logger = stderrLogger } = options;
@@ -100,9 +105,15 @@ export class Reflector<T extends KubeObject> {
   }
 
   async #turn(signal: AbortSignal): Promise<number> {
+    const startMs = this.#clock.monotonicMs();
     try {
       if (this.#version === undefined) await this.#list(signal);
       return await this.#watch(signal);
+    } catch (error) {
+      this.state = 'backoff';
+      if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
+        await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
+      throw error;
     } finally {
       this.state = 'backoff';
     }
@@ -131,6 +142,7 @@ export class Reflector<T extends KubeObject> {
 
   #moveTo(version: string | undefined): void {
     this.#version = version;
+    this.#slowFailures = 0;
     this.#versionMs = this.#clock.monotonicMs();
   }
 
@@ -146,7 +158,9 @@ export class Reflector<T extends KubeObject> {
     } catch (error) {
       this.#isRestored = isOfAnotherHistory(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
-      if (this.#clock.monotonicMs() - startMs < healthyMs) throw error;
+      // Time spent waiting for a connection is no sign of health.
+      const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
+      if (isUnanswered || this.#clock.monotonicMs() - startMs < healthyMs) throw error;
     } finally {
       watchdog.cancel();
       connection.release();

@@ -8,11 +8,11 @@
 import { Readable } from 'node:stream';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { ClusterConfig } from '../access/cluster-config.ts';
+import { type Random, systemRandom } from '../../api/meta/random.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
 import { AnswerLost } from './https-exchange.ts';
-import type { HttpsTransportOptions } from './https-transport.ts';
-import { ServerLink } from './server-link.ts';
+import { ProbeTimeout } from './probe-timeout.ts';
+import { ServerLink, type ServerLinkOptions } from './server-link.ts';
 import type {
   Transport,
   TransportAnswer,
@@ -21,14 +21,23 @@ import type {
   TransportStream,
 } from './transport.ts';
 
+export interface FailoverOptions extends Omit<ServerLinkOptions, 'server' | 'probeTimeout' | 'onSilent'> {
+  random?: Random;
+}
+
 export class FailoverTransport implements Transport {
-  readonly #options: HttpsTransportOptions;
+  readonly #options: FailoverOptions;
+  readonly #probeTimeout: ProbeTimeout;
   readonly #servers: KnownServers;
   readonly #links = new Map<string, ServerLink>();
 
-  constructor(options: HttpsTransportOptions & { config: ClusterConfig }) {
+  constructor(options: FailoverOptions) {
     this.#options = options;
     this.#servers = knownServers(options.config);
+    this.#probeTimeout = new ProbeTimeout(
+      () => this.#servers.inOrder().length,
+      options.random ?? systemRandom,
+    );
     this.#linkTo(options.config.server);
   }
 
@@ -89,7 +98,12 @@ export class FailoverTransport implements Transport {
   #linkTo(server: string): ServerLink {
     const known = this.#links.get(server);
     if (known) return known;
-    const link = new ServerLink({ ...this.#options, server, onSilent: () => this.#servers.leave(server) });
+    const link = new ServerLink({
+      ...this.#options,
+      server,
+      probeTimeout: this.#probeTimeout,
+      onSilent: () => this.#servers.leave(server),
+    });
     this.#links.set(server, link);
     return link;
   }

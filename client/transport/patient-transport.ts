@@ -7,6 +7,7 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Random, systemRandom } from '../../api/meta/random.ts';
 import type {
   Transport,
   TransportAnswer,
@@ -23,10 +24,12 @@ const longestWaitMs = 30_000;
 export class PatientTransport implements Transport {
   readonly #inner: Transport;
   readonly #clock: Clock;
+  readonly #random: Random;
 
-  constructor(inner: Transport, clock: Clock) {
+  constructor(inner: Transport, clock: Clock, random: Random = systemRandom) {
     this.#inner = inner;
     this.#clock = clock;
+    this.#random = random;
   }
 
   request(request: TransportRequest): Promise<TransportAnswer> {
@@ -58,7 +61,8 @@ export class PatientTransport implements Transport {
       const waitMs = waitMsOf(answer);
       if (waitMs === undefined || retries === maxRetries) return answer;
       await discard?.(answer);
-      await sleep(this.#clock, waitMs, signal);
+      // Jitter, so that the clients that were refused together do not return together.
+      await sleep(this.#clock, waitMs * (1 + this.#random.next() / 2), signal);
       if (signal?.aborted) throw new ApiError('Timeout', 'the caller gave the request up');
     }
   }

@@ -3,42 +3,53 @@
  * server, it is asked whether it lives; one that is frozen or unplugged would keep everybody waiting for their deadline,
  * and watches for ever.
  */
-import { systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../api/meta/clock.ts';
 import { Pulse } from '../../api/meta/streams/pulse.ts';
 import { LinkedAbort } from '../linked-abort.ts';
 import { ServerSilent } from './https-exchange.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
-import type { TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
+import type { ProbeTimeout } from './probe-timeout.ts';
+import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
 
 const quietMs = 1_000;
 /** Streams have nothing to say most of the time. With the time to answer, one that hangs is resumed elsewhere within 5 s. */
 const quietStreamMs = 2_000;
-const pulseTimeoutMs = 2_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
+  /** Shared by the links to all servers of the cluster. */
+  probeTimeout: ProbeTimeout;
+  /** Default: over HTTPS. */
+  openTransport?: (options: HttpsTransportOptions) => Transport;
   /** It does not live; all that was under way has been given up. */
   onSilent: () => void;
 }
 
 export class ServerLink {
-  readonly #transport: HttpsTransport;
+  readonly #transport: Transport;
   /** On a connection of its own: all others may be waiting. */
-  readonly #asking: HttpsTransport;
+  readonly #asking: Transport;
+  readonly #clock: Clock;
+  readonly #probeTimeout: ProbeTimeout;
   readonly #pulse: Pulse;
   readonly #exchanges = new Set<LinkedAbort>();
   /** How many of them wait for an answer; the others are streams that have begun. */
   #waiting = 0;
 
   constructor(options: ServerLinkOptions) {
-    this.#transport = new HttpsTransport(options);
-    this.#asking = new HttpsTransport({ ...options, maxConnections: 1 });
+    const { clock = systemClock, probeTimeout, openTransport = (each) => new HttpsTransport(each) } = options;
+    this.#clock = clock;
+    this.#probeTimeout = probeTimeout;
+    this.#transport = openTransport(options);
+    this.#asking = openTransport({ ...options, maxConnections: 1 });
     this.#pulse = new Pulse({
-      clock: options.clock ?? systemClock,
-      ask: (signal) => this.#asking.request({ method: 'GET', path: '/livez', headers: {}, signal }),
-      timeoutMs: pulseTimeoutMs,
+      clock,
+      ask: (signal) =>
+        this.#timed(this.#asking.request({ method: 'GET', path: '/livez', headers: {}, signal })),
+      timeoutMs: () => probeTimeout.nextMs(),
       quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
       onSilent: () => {
+        probeTimeout.missed();
         const silent = new ServerSilent(`${new URL(options.server).host} does not answer`);
         for (const exchange of this.#exchanges) exchange.abort(silent);
         options.onSilent();
@@ -92,12 +103,19 @@ export class ServerLink {
   async #answered<T>(answer: Promise<T>): Promise<T> {
     this.#waiting++;
     try {
-      const head = await answer;
+      const head = await this.#timed(answer);
       this.#pulse.heard();
       return head;
     } finally {
       this.#waiting--;
     }
+  }
+
+  async #timed<T>(answer: Promise<T>): Promise<T> {
+    const startMs = this.#clock.monotonicMs();
+    const head = await answer;
+    this.#probeTimeout.responded(this.#clock.monotonicMs() - startMs);
+    return head;
   }
 
   #end(exchange: LinkedAbort): void {

@@ -8,8 +8,8 @@ export interface PulseOptions {
   clock: Clock;
   /** Rejects when the peer cannot be reached. The signal aborts when nobody waits for an answer any more. */
   ask: (signal: AbortSignal) => Promise<unknown>;
-  /** For the answer. */
-  timeoutMs: number;
+  /** For the answer; a function is called for each question. */
+  timeoutMs: number | (() => number);
   /** How long it may be quiet now before it is asked. */
   quietMs: () => number;
   /** It does not live: gives up what is under way. */
@@ -74,7 +74,8 @@ export class Pulse {
 
   /** Who was held up itself, and comes late to its own deadline, first looks at what has arrived since. */
   async #wait(signal: AbortSignal): Promise<void> {
-    const { clock, timeoutMs } = this.#options;
+    const { clock, timeoutMs: timeout } = this.#options;
+    const timeoutMs = typeof timeout === 'number' ? timeout : timeout();
     const dueMs = clock.monotonicMs() + timeoutMs;
     await sleep(clock, timeoutMs, signal);
     if (clock.monotonicMs() - dueMs > lookMs / 4) await sleep(clock, lookMs, signal);

@@ -37,10 +37,12 @@ class BusyServer implements Transport {
   close(): void {}
 }
 
+const noJitter = { next: () => 0 };
+
 test('a refused request is sent again after the time the server names', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(2);
-  const answer = new PatientTransport(server, clock).request(request);
+  const answer = new PatientTransport(server, clock, noJitter).request(request);
   await clock.advance(1999);
   expect(server.sent).toBe(1);
   await clock.advance(1);
@@ -52,7 +54,7 @@ test('a refused request is sent again after the time the server names', async ()
 
 test('a refused stream is opened again', async () => {
   const clock = new VirtualClock();
-  const opened = new PatientTransport(new BusyServer(1), clock).stream(request);
+  const opened = new PatientTransport(new BusyServer(1), clock, noJitter).stream(request);
   await clock.advance(2000);
   const chunks: string[] = [];
   for await (const chunk of (await opened).chunks) chunks.push(chunk.toString());
@@ -62,7 +64,7 @@ test('a refused stream is opened again', async () => {
 test('the caller gets the refusal after ten attempts more', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(Number.POSITIVE_INFINITY);
-  const answer = new PatientTransport(server, clock).request(request);
+  const answer = new PatientTransport(server, clock, noJitter).request(request);
   await clock.advance(60_000);
   expect((await answer).status).toBe(429);
   expect(server.sent).toBe(11);
@@ -77,7 +79,7 @@ test('a refusal without a time, or with one too far off, is final', async () => 
   ];
   for (const headers of refusals) {
     const server = new BusyServer(1, headers);
-    expect((await new PatientTransport(server, clock).request(request)).status).toBe(429);
+    expect((await new PatientTransport(server, clock, noJitter).request(request)).status).toBe(429);
     expect(server.sent).toBe(1);
   }
 });
@@ -86,10 +88,20 @@ test('who gives up while waiting is let go at once, and nothing is sent', async 
   const clock = new VirtualClock();
   const server = new BusyServer(1);
   const abort = new AbortController();
-  const answer = new PatientTransport(server, clock).request({ ...request, signal: abort.signal });
+  const answer = new PatientTransport(server, clock, noJitter).request({ ...request, signal: abort.signal });
   await clock.advance(1000);
   abort.abort();
   await expect(answer).rejects.toMatchObject({ reason: 'Timeout' });
   expect(server.sent).toBe(1);
   expect(clock.pendingTimers).toBe(0);
+});
+
+test('jitter adds up to half of the time that the server names', async () => {
+  const clock = new VirtualClock();
+  const server = new BusyServer(1);
+  const answer = new PatientTransport(server, clock, { next: () => 0.5 }).request(request);
+  await clock.advance(2499);
+  expect(server.sent).toBe(1);
+  await clock.advance(1);
+  expect((await answer).status).toBe(201);
 });
