@@ -12,6 +12,7 @@ import { shownName } from '../objects/resource-names.ts';
 import { isUnchanged } from '../objects/unchanged.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
+import { differingLists } from './patch-default.ts';
 
 export interface PatchOptions extends WriteOptions {
   patch?: string;
@@ -31,10 +32,17 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
   if (dryRun === 'client') throw new UsageError('a patch is computed by the server: use --dry-run=server');
   return eachReported(context, objects, async ({ resource, key }) => {
     const before = await session.client.get(resource, key);
-    const object = await patched(session.client, { resource, key }, change, {
+    const parameters = {
       ...writeParameters(options, 'kubectl-patch'),
       ...(subresource === undefined ? {} : { subresource }),
-    });
+    };
+    const replaced = await withListsReplaced(session.client, { resource, key }, change, parameters);
+    const object = await patched(session.client, { resource, key }, change, parameters);
+    const lists = replaced ? differingLists(change.body, [object, replaced]) : [];
+    if (lists.length > 0)
+      context.io.err(
+        `Warning: ${shownName(resource, key.name)}: the items of ${lists.join(', ')} were merged by key, where earlier releases replaced the list; pass --type=merge to replace it, or --type=strategic to merge without this warning\n`,
+      );
     if (format.type !== 'table')
       return printObjects(context.io, [{ resource, object }], { format, single: true });
     const same = dryRun === 'none' && isUnchanged(before, object, change);
@@ -43,6 +51,19 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
     );
   });
 };
+
+/** What --type=merge would give, by a dry run, if the default type is another. Undefined too if the server would refuse it. */
+async function withListsReplaced(
+  client: Client,
+  { resource, key }: Located,
+  { asked, ...patch }: WantedPatch,
+  parameters: Parameters<Client['patch']>[3],
+): Promise<AnyObject | undefined> {
+  if (asked || patch.type !== 'strategic') return undefined;
+  return client
+    .patch(resource, key, { ...patch, type: 'merge' }, { ...parameters, dryRun: true })
+    .catch(() => undefined);
+}
 
 /** Custom kinds have no keys for their lists: there the list is replaced, unless that kind of patch was asked for. */
 async function patched(

@@ -363,6 +363,30 @@ describe('wait and delete', () => {
     expect(await ended).toMatchObject({ code: 1, err: expect.stringContaining('was deleted while waiting') });
   });
 
+  it('patch without --type warns where replacing a list would have given another result', async () => {
+    await apply(job('web'));
+    const patch = (env: object[], ...flags: string[]) => {
+      const containers = [{ name: 'main', command: ['sleep', '1'], env }];
+      const body = JSON.stringify({ spec: { template: { spec: { containers } } } });
+      return line.gantry(['patch', 'job', 'web', '-p', body, ...flags]);
+    };
+    const env = async () =>
+      (await line.gantry('get job web -o jsonpath={.spec.template.spec.containers[0].env[*].name}')).out
+        .split(' ')
+        .sort();
+    const quiet = { code: 0, err: '' };
+    expect(await patch([{ name: 'A', value: 'a' }], '--type=merge')).toMatchObject(quiet);
+    expect(await patch([{ name: 'A', value: 'b' }])).toMatchObject(quiet);
+    expect(await patch([{ name: 'B', value: 'b' }])).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(
+        /^Warning: job\/web: the items of spec.template.spec.containers were merged .*--type=merge/,
+      ),
+    });
+    expect(await patch([{ name: 'C', value: 'c' }], '--type=strategic')).toMatchObject(quiet);
+    expect(await env()).toEqual(['A', 'B', 'C']);
+  });
+
   it('delete waits until a finalizer lets go', async () => {
     const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: held, finalizers: [example.com/hold]}\n';
     await apply(map);

@@ -58,18 +58,19 @@ export function listAnswer(
   listMeta: ListMeta,
 ): ApiResponse {
   const representation = representationOf(question);
+  const headers = warningHeaders(question);
   switch (representation.type) {
     case 'table': {
       const parsed = objects.map((object) => object.parse());
       const options = { ...representation, nowMs: question.backend.clock.now(), listMeta };
-      return jsonResponse(200, tableOf(question.served, parsed, options));
+      return jsonResponse(200, tableOf(question.served, parsed, options), headers);
     }
     case 'metadata': {
       const parsed = objects.map((object) => object.parse());
-      return jsonResponse(200, partialMetadataList(parsed, listMeta, representation.version));
+      return jsonResponse(200, partialMetadataList(parsed, listMeta, representation.version), headers);
     }
     default:
-      return bytesResponse(200, listBytes(question, objects, listMeta));
+      return bytesResponse(200, listBytes(question, objects, listMeta), headers);
   }
 }
 
