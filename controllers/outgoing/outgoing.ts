@@ -52,7 +52,7 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
   return {
     targetOf: (host, port) => {
       const target = serviceTarget({ host, port }, { namespace, cache });
-      (target?.isDeclared ? ofTasks : guardOf(port)).check(target?.address ?? host);
+      (target?.isDeclared ? ofTasks : guardOf(target?.port ?? port)).check(target?.address ?? host);
       return target;
     },
     lookupFor: (port) => guardOf(port).lookup,

@@ -169,7 +169,10 @@ test('a service of the cluster is found by the names that its tasks use', async 
 test('a node is called where a task on its network says that it listens, and nowhere else', async () => {
   const spec = {
     selector: { app: 'inbox' },
-    ports: [80, 81].map((port) => ({ port, targetPort: 8000 + port, protocol: 'TCP' })),
+    ports: [
+      ...[80, 81].map((port) => ({ port, targetPort: 8000 + port, protocol: 'TCP' })),
+      { port: 8080, targetPort: 9000, protocol: 'TCP' },
+    ],
   };
   const metadata = { namespace: 'default', name: 'inbox', labels: { app: 'inbox' } };
   const containers = [{ name: 'main', ports: [{ containerPort: 8080, protocol: 'TCP' }] }];
@@ -192,6 +195,8 @@ test('a node is called where a task on its network says that it listens, and now
   );
   expect(targetOf('inbox', 80)).toMatchObject({ address: '10.0.0.7', port: 8080 });
   expect(() => targetOf('inbox', 81)).toThrow('10.0.0.7 is a machine of the cluster');
+  // The task declares the port of the Service, but the connection would go to the target port.
+  expect(() => targetOf('inbox', 8080)).toThrow('10.0.0.7 is a machine of the cluster');
   expect(() => targetOf('10.0.0.7', 8081)).toThrow('10.0.0.7 is a machine of the cluster');
   expect(targetOf('10.0.0.7', 8080)).toBeUndefined();
   const addressFor = (port: number) => promisify(lookupFor(port))('shop.example', {});
