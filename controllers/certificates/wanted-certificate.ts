@@ -5,6 +5,7 @@ import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
 import { isAutomatic } from '../ingress/decide-routes.ts';
+import { HostOwners } from '../ingress/host-owners.ts';
 
 /** Whose certificate it is: is told of it in events, and shows how far it is. */
 export interface Asker {
@@ -37,8 +38,9 @@ export function wantedCertificate(secret: string, served: readonly Ingress[]): W
     ...new Set(askers.flatMap(namedBy).flatMap((each) => (each.secret === secret ? each.hosts : []))),
   ];
   const [hosts, problems]: [string[], string[]] = [[], []];
+  const owners = new HostOwners(served);
   for (const host of asked) {
-    const problem = problemOf(host, { secret, ingress }, served);
+    const problem = problemOf(host, { secret, ingress, owners }, served);
     if (problem) problems.push(problem);
     else hosts.push(host);
   }
@@ -59,27 +61,25 @@ function namedBy(ingress: Ingress): Named[] {
 
 function problemOf(
   host: string,
-  { secret, ingress }: { secret: string; ingress: Ingress },
+  { secret, ingress, owners }: { secret: string; ingress: Ingress; owners: HostOwners },
   served: readonly Ingress[],
 ): string | undefined {
   if (dnsSubdomainError(host.replace(/^\*\./, '')) !== undefined)
     return `${JSON.stringify(host)} is no host name`;
-  const owner = firstOf(served, ({ spec }) =>
-    (spec?.rules ?? []).some((rule) => rule.host?.toLowerCase() === host),
-  );
-  const named = served.flatMap(namedBy).filter((each) => each.hosts.includes(host));
-  const first = named.sort((left, right) => byAge(left.ingress, right.ingress))[0];
-  const holder = owner ?? first?.ingress;
-  if (holder && holder.metadata.namespace !== ingress.metadata.namespace)
-    return `host ${host} belongs to the namespace of Ingress ${keyOf(holder)}, which is older`;
+  const rival = owners.rivalOf(ingress, host);
+  if (rival)
+    return `host ${host} belongs to the namespace of Ingress ${keyOf(rival.ingress)}, which claimed it first`;
+  const covered = host.startsWith('*.') ? owners.olderHostUnder(host) : undefined;
+  if (covered)
+    return `a certificate for ${host} would also be valid for ${covered.host}, which Ingress ${keyOf(covered.ingress)} claimed first: list the hosts by name in spec.tls`;
+  const named = served
+    .flatMap(namedBy)
+    .filter((each) => each.hosts.includes(host))
+    .sort((left, right) => byAge(left.ingress, right.ingress));
   const own = named.find((each) => each.ingress.metadata.namespace === ingress.metadata.namespace);
   return own && own.secret !== secret
     ? `host ${host} has the certificate in Secret ${own.secret.split('/')[1]}, which Ingress ${keyOf(own.ingress)} names: name it here too`
     : undefined;
-}
-
-function firstOf(ingresses: readonly Ingress[], isMeant: (ingress: Ingress) => boolean): Ingress | undefined {
-  return ingresses.filter(isMeant).sort(byAge)[0];
 }
 
 /** One that says something else than we know is to hear of it. */

@@ -4,6 +4,7 @@
  *
  * Invariant: everything in `routes` was checked or made here, and is safe in the proxies' files and on their socket.
  */
+import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/foreign/host-claims.ts';
 import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -22,11 +23,11 @@ import {
 import { emptySummary, type Summary } from '../ingress/summary.ts';
 import { type Attachment, attachmentsOf } from './attachments.ts';
 import { copiesFor, type FoundShare, shareOf } from './backends.ts';
-import { closest, overlap } from './hostnames.ts';
+import { closest, commonHosts, overlap } from './hostnames.ts';
 import { isServed, type JudgedListener, judgeListeners } from './listeners.ts';
 import { addPlaces, type Candidate } from './places.ts';
 import { retryOf } from './retry.ts';
-import { type Rule, ruleOf } from './rules.ts';
+import { denyingRuleOf, type Rule, ruleOf } from './rules.ts';
 import { type GatewayWorld, type Route, routesIn } from './world.ts';
 
 export interface RouteVerdict {
@@ -56,6 +57,7 @@ export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDec
   const attachments = routesIn(world)
     .sort((left, right) => byAge(left.object, right.object))
     .flatMap((route) => attachmentsOf(route, { gateway, listeners, labels: world.labels }));
+  draft.findKindConflicts(attachments);
   for (const attachment of attachments) draft.add(attachment);
   draft.finish();
   const attached = (name: string): number =>
@@ -79,12 +81,21 @@ interface Site {
   candidates: Candidate[];
   /** Of whole connections. */
   target?: string;
-  /** HTTPRoute or GRPCRoute: those of the other kind are refused. */
-  first?: Route;
+  /** Of the route that has `target`. */
+  claimedMs?: number;
+}
+
+/** A route's claim to a site. */
+interface SiteClaim {
+  site: Site;
+  attachment: Attachment;
+  claimedMs: number;
 }
 
 interface ReadRules {
   rules: (Rule | Problem)[];
+  /** By the index of the rule: the rule itself, what denies its requests, or nothing if it is dropped. */
+  served: (Rule | undefined)[];
   unresolved: Problem | undefined;
   passedOver: string[];
 }
@@ -108,6 +119,8 @@ class Draft {
   readonly #listeners: readonly JudgedListener[];
   readonly #sites = new Map<string, Site>();
   readonly #rules = new Map<object, ReadRules>();
+  /** Attachment → the route of the other kind that claimed one of its hosts first. */
+  readonly #conflicts = new Map<Attachment, Route>();
   /** By route. */
   readonly #named = new Map<object, FoundShare[]>();
 
@@ -122,14 +135,38 @@ class Draft {
     }
   }
 
+  /** An HTTPRoute and a GRPCRoute cannot share a host: the one that claimed it later is refused. */
+  findKindConflicts(attachments: readonly Attachment[]): void {
+    if (!attachments.some(({ route }) => route.kind === 'GRPCRoute')) return;
+    const claims = attachments
+      .filter(({ route }) => hasRules(route) && this.#read(route).served.some(Boolean))
+      .flatMap((attachment) => this.#claimsOf(attachment))
+      .sort((left, right) => left.claimedMs - right.claimedMs);
+    const held = { HTTPRoute: [] as SiteClaim[], GRPCRoute: [] as SiteClaim[] };
+    for (const claim of claims) {
+      const { site, attachment } = claim;
+      const [own, others] =
+        attachment.route.kind === 'GRPCRoute'
+          ? [held.GRPCRoute, held.HTTPRoute]
+          : [held.HTTPRoute, held.GRPCRoute];
+      const first = others.find(
+        (other) =>
+          other.site.listener === site.listener &&
+          overlap(other.site.host, site.host) &&
+          !this.#conflicts.has(other.attachment),
+      );
+      if (first) this.#conflicts.set(attachment, first.attachment.route);
+      else own.push(claim);
+    }
+  }
+
   add(attachment: Attachment): void {
     const { route, parent, problem } = attachment;
     const verdict: RouteVerdict = { route, parent, ...(problem ? { refusal: problem } : {}) };
     this.verdicts.push(verdict);
-    const { unresolved, ...found } =
-      route.kind === 'HTTPRoute' || route.kind === 'GRPCRoute'
-        ? this.#addRules(route, attachment)
-        : this.#addConnections(route, attachment);
+    const { unresolved, ...found } = hasRules(route)
+      ? this.#addRules(route, attachment)
+      : this.#addConnections(route, attachment);
     if (unresolved) verdict.unresolved = unresolved;
     if (!problem) Object.assign(verdict, found);
     if (verdict.refusal) return;
@@ -168,12 +205,27 @@ class Draft {
   }
 
   /** Those hosts for which no listener of the same port says more. */
-  #sitesFor({ listeners }: Attachment): Site[] {
+  #claimsOf(attachment: Attachment): SiteClaim[] {
+    const { listeners, parent } = attachment;
+    const { object } = attachment.route;
+    const recorded = recordedClaims(object);
+    const written =
+      'hostnames' in object.spec && object.spec.hostnames?.length ? object.spec.hostnames : [''];
+    const claimedMsOf = (listener: JudgedListener, host: string): number =>
+      Math.min(
+        ...written
+          .filter((hostname) => commonHosts(listener.hostname, [hostname]).includes(host))
+          .map((hostname) => recorded.get(routeClaim(object, parent, hostname)) ?? creationMs(object)),
+      );
     return listeners.flatMap(({ listener, hosts }) => {
       const beside = this.#listeners.filter(({ port }) => port === listener.port);
       return hosts
         .filter((host) => closest(beside, ({ hostname }) => hostname, host) === listener)
-        .map((host) => this.#siteOf(listener, host));
+        .map((host) => ({
+          site: this.#siteOf(listener, host),
+          attachment,
+          claimedMs: claimedMsOf(listener, host),
+        }));
     });
   }
 
@@ -211,36 +263,25 @@ class Draft {
     route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>,
     attachment: Attachment,
   ): Omit<RouteVerdict, 'route' | 'parent'> {
-    const { rules, unresolved, passedOver } = this.#read(route);
+    const { rules, served, unresolved, passedOver } = this.#read(route);
     const about = unresolved ? { unresolved } : {};
     const odd = rules.flatMap((rule, index) => ('reason' in rule ? [`rule ${index} ${rule.message}`] : []));
     const reason = 'UnsupportedValue';
-    if (odd.length > 0 && odd.length === rules.length)
-      return { ...about, refusal: { reason, message: odd.join('; ') } };
-    const sites = this.#sitesFor(attachment);
-    const other = [...this.#sites.values()].find(
-      ({ listener, host, first }) =>
-        first !== undefined &&
-        first.kind !== route.kind &&
-        sites.some((site) => site.listener === listener && overlap(site.host, host)),
-    );
-    if (other?.first)
-      return {
-        ...about,
-        refusal: {
-          reason: 'HostnameConflict',
-          message: `${other.first.kind} ${keyOf(other.first.object)}, which is older, has its hosts`,
-        },
-      };
-    for (const site of sites) {
-      site.first ??= route;
+    const other = this.#conflicts.get(attachment);
+    if (other) {
+      const message = `${other.kind} ${keyOf(other.object)} claimed its hosts first`;
+      return { ...about, refusal: { reason: 'HostnameConflict', message } };
+    }
+    for (const { site, claimedMs } of this.#claimsOf(attachment)) {
       const entrance = { port: site.listener.port, isTls: site.listener.protocol === 'HTTPS' };
-      for (const [index, rule] of rules.entries()) {
-        if ('reason' in rule) continue;
+      for (const [index, rule] of served.entries()) {
+        if (!rule) continue;
         for (const [at, match] of rule.matches.entries())
-          site.candidates.push({ route, rule, match, at: [index, at], entrance });
+          site.candidates.push({ route, rule, match, at: [index, at], entrance, claimedMs });
       }
     }
+    if (odd.length > 0 && odd.length === rules.length)
+      return { ...about, refusal: { reason, message: odd.join('; ') } };
     return {
       ...about,
       ...(odd.length > 0 ? { partly: { reason, message: `Dropped Rule: ${odd.join('; ')}` } } : {}),
@@ -272,7 +313,11 @@ class Draft {
       const isGrpc = route.kind === 'GRPCRoute';
       return ruleOf(route, rule, { shares: isGrpc && isNobodys ? [nobody] : shares, copies });
     });
-    const read = { rules, unresolved, passedOver };
+    const served = (route.object.spec.rules ?? []).map((rule, index) => {
+      const found = rules[index];
+      return found && 'reason' in found ? denyingRuleOf(route, rule) : found;
+    });
+    const read = { rules, served, unresolved, passedOver };
     this.#rules.set(route.object, read);
     return read;
   }
@@ -285,7 +330,7 @@ class Draft {
     return found;
   }
 
-  /** The older route has the port, or the host. */
+  /** The route with the older claim has the port, or the host. */
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,
     attachment: Attachment,
@@ -298,14 +343,20 @@ class Draft {
     });
     const [only, ...others] = shares;
     const isPlain = only !== undefined && others.length === 0 && only.weight > 0;
-    for (const site of this.#sitesFor(attachment)) {
-      if (site.target !== undefined) continue;
+    for (const { site, claimedMs } of this.#claimsOf(attachment)) {
+      if (site.claimedMs !== undefined && site.claimedMs <= claimedMs) continue;
+      site.claimedMs = claimedMs;
       const id = planName(`${site.listener.port}/${site.host || '*'}`);
       site.target = isPlain ? only.backend : id;
-      if (!isPlain) this.routes.plans.set(id, { shares });
+      if (isPlain) this.routes.plans.delete(id);
+      else this.routes.plans.set(id, { shares });
     }
     return unresolved ? { unresolved } : {};
   }
+}
+
+function hasRules(route: Route): route is Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }> {
+  return route.kind === 'HTTPRoute' || route.kind === 'GRPCRoute';
 }
 
 /** Who calls learns that nobody is there. */

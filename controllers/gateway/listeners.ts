@@ -105,7 +105,12 @@ function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): 
           }
         : port === proxyPorts.metrics
           ? { reason: 'PortUnavailable', message: `port ${port} is for the metrics of the Gateway` }
-          : undefined,
+          : needsCertificate && requiresClientCertificates(gateway, port)
+            ? {
+                reason: 'UnsupportedValue',
+                message: `spec.tls.frontend requires client certificates on port ${port}, which Gantry cannot verify; remove it, or use another GatewayClass`,
+              }
+            : undefined,
     unresolved:
       odd && protocol
         ? {
@@ -114,6 +119,20 @@ function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): 
           }
         : found.problem,
   };
+}
+
+interface FrontendTls {
+  validation?: { mode?: string };
+}
+
+/** The schema keeps `spec.tls` without checking it, so any part may be missing or of another type. */
+function requiresClientCertificates({ spec }: Gateway, port: number): boolean {
+  const { frontend } = (spec.tls ?? {}) as {
+    frontend?: { default?: FrontendTls; perPort?: ({ port?: number; tls?: FrontendTls } | null)[] };
+  };
+  const perPort = Array.isArray(frontend?.perPort) ? frontend.perPort : [];
+  const validation = (perPort.find((each) => each?.port === port)?.tls ?? frontend?.default)?.validation;
+  return Boolean(validation) && validation?.mode !== 'AllowInsecureFallback';
 }
 
 /** Whoever connects must find one listener, and no more. */

@@ -1,6 +1,6 @@
 /**
  * Rules of several routes as places in the proxies' maps, by the precedence that the Gateway API has for them: the whole path, then
- * the longest beginning, a method, more headers, more parameters, the older route, its name, and the first rule. Pure.
+ * the longest beginning, a method, more headers, more parameters, the older claim to the host, the route's name, and the first rule. Pure.
  *
  * A place leads to the first rule that may fit; one with conditions leads to the next.
  */
@@ -18,6 +18,8 @@ export interface Candidate {
   /** Where it stands in its route. */
   at: readonly [rule: number, match: number];
   entrance: Entrance;
+  /** Since when the route has asked for the host. */
+  claimedMs: number;
 }
 
 export interface Places {
@@ -85,7 +87,8 @@ function byPrecedence(left: Candidate, right: Candidate): number {
   const [a, b] = [rankOf(left), rankOf(right)];
   const difference = a.map((value, index) => (b[index] ?? 0) - value).find((value) => value !== 0);
   if (difference !== undefined) return difference;
-  if (left.route.object !== right.route.object) return byAge(left.route.object, right.route.object);
+  if (left.route.object !== right.route.object)
+    return left.claimedMs - right.claimedMs || byAge(left.route.object, right.route.object);
   return left.at[0] - right.at[0] || left.at[1] - right.at[1];
 }
 

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
-import { gatewayAnnotation, gatewayLabel } from '../../api/kinds/gateways/gateway-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Gateway, Job, Service, Task } from '../../api/kinds/resources.ts';
+import { gatewayAnnotation, gatewayLabel, gatewayProxies } from '../../api/kinds/services/gateway-proxies.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { proxyPorts, proxyTemplate } from '../ingress/proxy-job.ts';
@@ -39,14 +39,14 @@ function metadataOf(gateway: Gateway) {
   };
 }
 
-export function jobFor(gateway: Gateway): Draft<Job> {
+/** `queue`: that of the Gateway's namespace, if it has one. */
+export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
   return {
     metadata: metadataOf(gateway),
     spec: {
       type: 'Service',
-      // One goes on when the node of the other is lost.
-      replicas: 2,
-      priorityClassName: 'system-cluster-critical',
+      ...gatewayProxies,
+      ...(queue === undefined ? {} : { queue }),
       template: proxyTemplate({
         ports: { metrics: proxyPorts.metrics },
         words: ['--gateway', keyOf(gateway)],

@@ -4,12 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
-import {
-  gatewayController as controllerName,
-  gatewayAnnotation,
-  gatewayLabel,
-} from '../../api/kinds/gateways/gateway-names.ts';
-import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { gatewayController as controllerName } from '../../api/kinds/gateways/gateway-names.ts';
+import { jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   EndpointSlice,
   Gateway,
@@ -20,6 +16,7 @@ import {
   Namespace,
   ReferenceGrant,
   type Resource,
+  ResourceQuota,
   Secret,
   Service,
   ServiceAccount,
@@ -27,6 +24,7 @@ import {
   TCPRoute,
   TLSRoute,
 } from '../../api/kinds/resources.ts';
+import { gatewayAnnotation, gatewayLabel } from '../../api/kinds/services/gateway-proxies.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
@@ -35,6 +33,7 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
+import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { changedAnnotations } from '../ingress/summary.ts';
 import { decideGateway, type GatewayDecision, type RouteVerdict } from './decide-gateway.ts';
@@ -65,7 +64,7 @@ export const gatewayController = () =>
     .watches(
       Secret,
       () => together,
-      ({ object }) => object.type === 'kubernetes.io/tls',
+      ({ object }) => object.type === 'kubernetes.io/tls' || keyOf(object) === metricsSecretKey,
     )
     .watches(
       Job,
@@ -77,11 +76,17 @@ export const gatewayController = () =>
       () => together,
       ({ object }) => isProxy(object),
     )
+    .watches(ResourceQuota, (_quota, { cache }) =>
+      cache(Gateway).list().some(lacksResources) ? together : [],
+    )
     .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
     .options({ name: 'gateway', concurrency: 1, gatherMs: 100 })
     .reconcileKey((_key, context) => reconcileAll(context));
 
-/** Nobody tells us when a quota has room again. */
+const lacksResources = ({ status }: Gateway): boolean =>
+  status.conditions?.some(({ reason }) => reason === 'NoResources') === true;
+
+/** For refusals whose end no watch reports, such as those of a webhook. */
 const refusedAgainMs = 60_000;
 
 async function reconcileAll(context: Context): Promise<Result | undefined> {
@@ -91,6 +96,7 @@ async function reconcileAll(context: Context): Promise<Result | undefined> {
     if (each.spec.controllerName === controllerName)
       await say(GatewayClass, each, { status: classStatus(each, clock.now()), context });
   const decisions = servedGateways(world).map((gateway) => decideGateway(gateway, world));
+  if (decisions.length > 0) await ensureMetricsToken(context);
   let isRefused = false;
   for (const decision of decisions) {
     const refusal = await keepProxies(decision, context).catch((error: unknown): Problem => {
@@ -233,7 +239,8 @@ async function keepProxies(decision: GatewayDecision, { cache, client }: Context
   // There are only so many addresses, and so no more proxies than that, whoever may make Gateways.
   if (addressesOf(service).length === 0 || cache(Job).get(`${namespace}/${name}`)) return;
   await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(unlessThere);
-  await client.create(Job, jobFor(gateway)).catch(unlessThere);
+  const queue = cache(Namespace).get(gateway.metadata.namespace ?? '')?.metadata.labels?.[queueLabel];
+  await client.create(Job, jobFor(gateway, queue)).catch(unlessThere);
 }
 
 const addressesOf = (service: Service | undefined): string[] =>
@@ -269,6 +276,12 @@ function reachOf(decision: GatewayDecision, { cache }: Context): Reach {
     .list(namespace)
     .filter(({ metadata }) => metadata.labels?.[jobNameLabel] === name);
   if (tasks.some(({ status }) => isConditionTrue(status.conditions, 'Ready'))) return { addresses };
+  const { phase, conditions = [] } = cache(Job).get(`${namespace}/${name}`)?.status ?? {};
+  if (phase === 'Queued') {
+    const why = conditions.find(({ type }) => type === 'Admitted')?.message ?? '';
+    const message = `its proxies wait in the queue of its namespace. ${why}`.trim();
+    return { addresses, problem: { reason: 'NoResources', message } };
+  }
   const why = tasks.flatMap(({ status }) => whyNotRunning(status) ?? [])[0];
   return {
     addresses,

@@ -13,7 +13,7 @@ import type {
   Sharing,
 } from '../ingress/plans.ts';
 import { planText } from '../ingress/proxy/plan-text.ts';
-import { canonicalPath } from '../ingress/request-path.ts';
+import { canonicalPath, patternPrefixes } from '../ingress/request-path.ts';
 import type { Problem } from '../ingress/routes.ts';
 import type { Route } from './world.ts';
 
@@ -66,6 +66,48 @@ export function ruleOf(
   } catch (error) {
     if (error instanceof Unsupported) return { reason: 'UnsupportedValue', message: error.message };
     throw error;
+  }
+}
+
+/**
+ * What takes the place of a rule with an unsupported filter that may control access. As the Gateway API requires, its requests get
+ * an error instead of falling through to another rule. A match that is unsupported too is widened. Undefined for other rules.
+ */
+export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
+  const filters = [rule, ...(rule.backendRefs ?? [])].flatMap((each) => (each.filters ?? []) as Filters);
+  if (!filters.some(({ type }) => type === 'ExternalAuth' || type === 'ExtensionRef')) return undefined;
+  const isPlain = ({ type }: Matcher): boolean => type !== 'RegularExpression';
+  const matches =
+    route.kind === 'GRPCRoute'
+      ? orWider('/', () => grpcMatches(rule as GrpcRule))
+      : (rule as HttpRule).matches.flatMap(({ headers = [], queryParams = [], ...match }) =>
+          orWider(match.path.value.replace(/^\^/, ''), () => [
+            httpMatch({
+              ...match,
+              headers: headers.filter(isPlain),
+              queryParams: queryParams.filter(isPlain),
+            }),
+          ]),
+        );
+  return {
+    name: rule.name,
+    matches: matches.map((match) =>
+      planText(denial(match)).length > maxPlanLength ? { ...match, when: {} } : match,
+    ),
+    plan: denial,
+  };
+}
+
+const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
+
+/** The matches, or if they are unsupported, all requests below the last literal segment of `pattern`. */
+function orWider(pattern: string, read: () => Match[]): Match[] {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof Unsupported)) throw error;
+    const [prefix = '/'] = patternPrefixes(pattern, { isPathPrefix: false });
+    return [{ path: prefix.replace(/[^/]*$/, ''), isExact: false, when: {} }];
   }
 }
 

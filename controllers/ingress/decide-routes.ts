@@ -1,6 +1,7 @@
 /**
  * From Ingresses, and what they name, to what the proxies do: the same for the controller, which says what is wrong, and for
- * each proxy. Pure. Whoever is older wins; what is wrong with one rule leaves the others as they are.
+ * each proxy. Pure. A host belongs to one namespace (host-owners.ts), where the older Ingress wins a path. What is wrong with one
+ * rule leaves the others as they are.
  *
  * Invariant: everything in the result was checked or made here, and is safe in the proxy's files and on its socket.
  */
@@ -10,6 +11,8 @@ import {
   challengeAnnotation,
   isThumbprint,
 } from '../../api/kinds/foreign/certificate-names.ts';
+import { defaultBackendClaim, shareWildcardAnnotation } from '../../api/kinds/foreign/host-claims.ts';
+import { notServedMessage, unsupportedAnnotations } from '../../api/kinds/foreign/ingress-annotations.ts';
 import { ingressClassAnnotation, ingressController } from '../../api/kinds/foreign/ingress-names.ts';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
@@ -17,12 +20,14 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
 import { backendOf, type FoundBackend } from './backend.ts';
 import { certificateIn, namesOf } from './certificate.ts';
+import { type HostClaim, HostOwners, wildcardOver } from './host-owners.ts';
 import type { Plan } from './plans.ts';
-import { asPrefix, canonicalPath } from './request-path.ts';
+import { asPrefix, canonicalPath, patternPrefixes } from './request-path.ts';
 import {
   anySite,
   type Certificate,
   fallback,
+  forbidden,
   type Problem,
   type Routes,
   ruleName,
@@ -54,9 +59,10 @@ type Path = NonNullable<NonNullable<NonNullable<Ingress['spec']>['rules']>[numbe
 type Target = Path['backend'];
 
 export function decideRoutes(world: World): Decision {
-  const draft = new Draft(world);
   const ingresses = servedIngresses(world).sort(byAge);
+  const draft = new Draft(world, ingresses);
   for (const ingress of ingresses) draft.addRules(ingress);
+  for (const ingress of ingresses) draft.denyProtectedPaths(ingress);
   for (const ingress of ingresses) draft.addDefault(ingress);
   for (const ingress of ingresses) draft.addCertificates(ingress);
   for (const ingress of ingresses) draft.addChallenges(ingress);
@@ -86,6 +92,21 @@ export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] 
 /** HAProxy reads 16 KiB of a map as a line, and what is behind them as the next: it would be a rule of its own. */
 const maxPathLength = 4_000;
 
+/** Keys in the map of exact paths, or in that of prefixes. */
+function deniedPaths(written: string, pathType: string): string[] {
+  if (pathType === 'Exact') return [canonicalPath(written) ?? []].flat().filter(fitsMap);
+  return patternPrefixes(written, { isPathPrefix: pathType === 'Prefix' }).filter(fitsMap);
+}
+
+const fitsMap = (path: string): boolean => path.length <= maxPathLength;
+
+function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
+  const what = site === anySite ? 'all hosts that no rule names' : `host ${site}`;
+  return host === site
+    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only its namespace can use it`
+    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; its owner can allow this namespace with the annotation ${shareWildcardAnnotation}`;
+}
+
 class Draft implements Decision {
   readonly problems = new Map<string, Problem[]>();
   readonly summaries = new Map<string, Summary>();
@@ -100,8 +121,11 @@ class Draft implements Decision {
     challenges: new Map<string, string>(),
   } satisfies Routes;
   readonly #world: World;
-  /** Site → the first Ingress that has it; its namespace has the site. */
-  readonly #owners = new Map<string, Ingress>();
+  readonly #owners: HostOwners;
+  /** Ingresses with access control annotations, which Gantry does not enforce. */
+  readonly #protected = new Set<Ingress>();
+  /** Hosts that no Ingress names, but that a certificate has → the first Ingress with such a certificate. */
+  readonly #certificateHosts = new Map<string, Ingress>();
   /** Place in a map of routes → whose it is. */
   readonly #claims = new Map<string, Ingress>();
   /** Hosts that have a certificate. */
@@ -109,20 +133,52 @@ class Draft implements Decision {
   /** By service and port: many rules lead to one. */
   readonly #found = new Map<string, FoundBackend>();
 
-  constructor(world: World) {
+  constructor(world: World, ingresses: readonly Ingress[]) {
     this.#world = world;
+    this.#owners = new HostOwners(ingresses);
   }
 
   addRules(ingress: Ingress): void {
     const key = keyOf(ingress);
     this.problems.set(key, []);
     this.summaries.set(key, emptySummary());
+    const { access } = unsupportedAnnotations(ingress);
+    if (access.length > 0) {
+      this.#protected.add(ingress);
+      this.#tell(ingress, 'UnsupportedAccessControl', notServedMessage('the Ingress', access));
+    }
     for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
       if (site === undefined) continue;
       if (site !== anySite) this.routes.hosts.set(site.replace(/^\*/, ''), site);
       for (const [at, path] of (http?.paths ?? []).entries())
         this.#addPath(ingress, { site, rule: `${index}.${at}` }, path);
+    }
+  }
+
+  /** After all rules: requests for a protected path must not reach the backend through an equal or less specific rule. */
+  denyProtectedPaths(ingress: Ingress): void {
+    for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {
+      const site = host?.toLowerCase() || anySite;
+      for (const [at, { path = '', pathType, backend }] of (http?.paths ?? []).entries()) {
+        if (!this.#isProtected(ingress, backend) || this.#siteFor(ingress, host ?? '') === undefined)
+          continue;
+        const isExact = pathType === 'Exact';
+        for (const denied of deniedPaths(path || '/', pathType)) {
+          const place = `${site}${denied}`;
+          const claim = `${isExact ? '=' : ''}${place}`;
+          const other = this.#claims.get(claim);
+          const map = this.routes[isExact ? 'exact' : 'prefixes'];
+          if (other && map.get(place) !== forbidden)
+            this.#tell(
+              other,
+              'Conflict',
+              `requests for ${place} get 403: Ingress ${keyOf(ingress)} protects this path with access control that Gantry does not enforce`,
+            );
+          map.set(place, forbidden);
+          this.routes.rules.set(claim, ruleName('Ingress', ingress, `${index}.${at}`));
+        }
+      }
     }
   }
 
@@ -134,19 +190,18 @@ class Draft implements Decision {
     const rule = ruleName('Ingress', ingress, 'default');
     for (const { host } of rules) {
       const site = host || anySite;
-      if (!this.#isAllowed(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
+      if (this.#owners.rivalOf(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
       this.routes.prefixes.set(`${site}/`, backend);
       this.routes.rules.set(`${site}/`, rule);
     }
     if (rules.some(({ host }) => host)) return;
-    const first = this.#claims.get(fallback);
-    if (first)
+    const first = this.#owners.ownerOf(defaultBackendClaim);
+    if (first && first !== ingress)
       return this.#tell(
         ingress,
         'Conflict',
-        `the default backend for all hosts is that of Ingress ${keyOf(first)}, which is older`,
+        `the default backend for all hosts is that of Ingress ${keyOf(first)}, which claimed it first`,
       );
-    this.#claims.set(fallback, ingress);
     this.routes.exact.set(fallback, backend);
     this.routes.rules.set(`=${fallback}`, rule);
   }
@@ -169,7 +224,7 @@ class Draft implements Decision {
       }
       this.summaries.get(keyOf(ingress))?.certificates.push(read.certificate);
       const wanted = (hosts.length > 0 ? hosts : namesOf(read.certificate)).map((host) => host.toLowerCase());
-      const allowed = wanted.filter((host) => this.#siteFor(ingress, host) !== undefined);
+      const allowed = wanted.flatMap((host) => this.#certifiableHosts(ingress, host));
       const other = allowed.find((host) => !read.certificate.checkHost(host.replace(/^\*/, 'any')));
       if (other)
         this.#tell(ingress, 'BadCertificate', `the certificate in Secret ${secretName} is not for ${other}`);
@@ -198,22 +253,22 @@ class Draft implements Decision {
     if (name !== '' && dnsSubdomainError(name.replace(/^\*\./, '')) !== undefined)
       return this.#tell(ingress, 'BadHost', `${JSON.stringify(host)} is no host name`);
     const site = name || anySite;
-    if (!this.#isAllowed(ingress, site)) {
-      const owner = this.#owners.get(site)!;
-      const what = site === anySite ? 'all hosts that no rule names' : `host ${site}`;
-      return this.#tell(
-        ingress,
-        'HostTaken',
-        `${what}: served for Ingress ${keyOf(owner)}, which is older, and for its namespace alone`,
-      );
-    }
-    if (!this.#owners.has(site)) this.#owners.set(site, ingress);
-    return site;
+    const rival = this.#owners.rivalOf(ingress, site);
+    return rival ? this.#tell(ingress, 'HostTaken', takenMessage(site, rival)) : site;
   }
 
-  #isAllowed({ metadata }: Ingress, site: string): boolean {
-    const owner = this.#owners.get(site);
-    return owner === undefined || owner.metadata.namespace === metadata.namespace;
+  /** If the wildcard of a certificate belongs to another namespace, the Ingress still uses it for its own hosts under it. */
+  #certifiableHosts(ingress: Ingress, host: string): string[] {
+    const first = this.#certificateHosts.get(host) ?? ingress;
+    if (first.metadata.namespace !== ingress.metadata.namespace)
+      this.#tell(ingress, 'HostTaken', takenMessage(host, { ingress: first, host }));
+    else if (this.#siteFor(ingress, host) !== undefined) {
+      if (!this.#owners.ownerOf(host)) this.#certificateHosts.set(host, first);
+      return [host];
+    }
+    return (ingress.spec?.rules ?? [])
+      .map((rule) => rule.host?.toLowerCase() ?? '')
+      .filter((own) => own !== host && wildcardOver(own) === host && !this.#owners.rivalOf(ingress, own));
   }
 
   #addPath(
@@ -250,7 +305,9 @@ class Draft implements Decision {
     this.routes[isExact ? 'exact' : 'prefixes'].set(place, this.#backendFor(ingress, backend));
   }
 
-  #backendFor(ingress: Ingress, { service: wanted }: Target): string {
+  #backendFor(ingress: Ingress, target: Target): string {
+    if (this.#isProtected(ingress, target)) return forbidden;
+    const { service: wanted } = target;
     if (!wanted) {
       this.#tell(ingress, 'BadBackend', 'a backend that is no service cannot be served');
       return unavailable;
@@ -275,6 +332,17 @@ class Draft implements Decision {
     const name = `${ingress.metadata.namespace}:${wanted.name}:${found.port}`;
     this.routes.backends.set(name, found.servers);
     return name;
+  }
+
+  /** Kong and the HAProxy controllers also read their annotations from the Service of a backend. */
+  #isProtected(ingress: Ingress, { service: wanted }: Target): boolean {
+    if (this.#protected.has(ingress)) return true;
+    const service = wanted && this.#world.service(`${ingress.metadata.namespace}/${wanted.name}`);
+    if (!service?.metadata.annotations) return false;
+    const { access } = unsupportedAnnotations(service);
+    if (access.length === 0) return false;
+    this.#tell(ingress, 'UnsupportedAccessControl', notServedMessage(`Service ${wanted?.name}`, access));
+    return true;
   }
 
   #tell(ingress: Ingress, reason: string, message: string): undefined {

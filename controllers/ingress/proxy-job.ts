@@ -6,6 +6,7 @@ import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
+import { proxyRequests } from '../../api/kinds/services/gateway-proxies.ts';
 import type { Draft } from '../../client/client.ts';
 
 const volumeMounts = [{ name: 'run', mountPath: '/run/ingress' }];
@@ -58,7 +59,7 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
         name: 'proxy',
         command: ['sh', '-c', startProxy],
         ports: Object.entries(ports).map(([name, containerPort]) => ({ name, containerPort })),
-        resources: { requests: { cpu: '100m', memory: '64Mi' } },
+        resources: { requests: proxyRequests.proxy },
         // SIGTERM would end it with the requests it has.
         lifecycle: {
           stopSignal: 'SIGUSR1',
@@ -76,7 +77,7 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
       {
         name: 'routes',
         command: [routesProgram, ...words],
-        resources: { requests: { cpu: '20m', memory: '96Mi' } },
+        resources: { requests: proxyRequests.routes },
         securityContext: noRights,
         terminationMessagePolicy: 'FallbackToLogsOnError',
         volumeMounts,

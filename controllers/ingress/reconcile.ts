@@ -28,6 +28,7 @@ import { byLabel } from '../../client/object-cache.ts';
 import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
 import { decideRoutes, servedIngresses, type World } from './decide-routes.ts';
 import { keptOutBy } from './kept-out.ts';
+import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
 import type { Problem } from './routes.ts';
 import { changedAnnotations, emptySummary } from './summary.ts';
@@ -53,7 +54,7 @@ export const ingressController = () => {
     .watches(
       Secret,
       () => together,
-      ({ object }) => object.type === 'kubernetes.io/tls',
+      ({ object }) => object.type === 'kubernetes.io/tls' || keyOf(object) === metricsSecretKey,
     )
     .watches(
       Task,
@@ -89,6 +90,7 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
     return;
   }
   delete memory.idleMs;
+  await ensureMetricsToken(context);
   await keepProxies(true, context);
   const { problems, summaries } = decideRoutes(world);
   const { addresses, problem } = proxiesOf(context);

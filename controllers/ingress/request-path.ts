@@ -30,3 +30,17 @@ export function canonicalPath(path: string): string | undefined {
 export function asPrefix(path: string): string {
   return path.endsWith('/') ? path : `${path}/`;
 }
+
+/**
+ * String prefixes that cover every request that another controller could match with this path, which may be a regular expression
+ * or a glob there; the shortest first. `isPathPrefix`: without special characters, it matches whole segments only.
+ */
+export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
+  const end = pattern.search(/[$()*+?[\\^{|]/);
+  if (end < 0 && isPathPrefix) return [canonicalPath(pattern) ?? []].flat().map(asPrefix);
+  // A quantifier makes the character before it optional.
+  const literal = end < 0 ? pattern : pattern.slice(0, '*+?{'.includes(pattern.charAt(end)) ? end - 1 : end);
+  const hasAlternatives = /^[^(]*\|/.test(pattern);
+  const prefix = (hasAlternatives ? undefined : canonicalPath(literal)) ?? '/';
+  return [...new Set([prefix, asPrefix(prefix)])];
+}

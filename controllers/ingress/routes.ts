@@ -72,6 +72,8 @@ export interface Routes {
   certificates: ReadonlyMap<string, Certificate>;
   /** PEM of the cluster's authority for services; absent while nobody knows it, or has to. */
   serviceAuthority?: string;
+  /** SHA-256 in hex of the bearer token for metrics that name routes and Services. Absent: nobody gets these. */
+  metricsTokenDigest?: string | undefined;
   /** Host → the thumbprint of the account for which an authority asks whether the host is served here. */
   challenges: ReadonlyMap<string, string>;
 }
@@ -90,5 +92,7 @@ export const fallback = '!';
 /** Backends that are always there, and never have servers: requests get 503 of the one and 500 of the other. */
 export const unavailable = 'unavailable';
 export const broken = 'broken';
+/** Responds with 403, in place of a backend whose access control Gantry cannot enforce. */
+export const forbidden = 'forbidden';
 /** The same for whole connections, which end. */
 export const refused = 'refused';

@@ -107,10 +107,18 @@ function nodePortRules(
   );
 }
 
+/** As in Kubernetes, the older annotation applies when the field is empty. */
+function sourceRangesOf({ metadata, spec }: Service): readonly string[] {
+  if (spec.loadBalancerSourceRanges?.length) return spec.loadBalancerSourceRanges;
+  const annotated = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']?.trim();
+  return annotated ? annotated.split(',') : [];
+}
+
 /** Connections to addresses that somebody else leads here: of a load balancer, or others that the service has. */
 function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): ServicePortRule[] {
   const { metadata, spec } = service;
-  const { ports = [], externalTrafficPolicy, loadBalancerSourceRanges = [], ipFamilies = ['IPv4'] } = spec;
+  const { ports = [], externalTrafficPolicy, ipFamilies = ['IPv4'] } = spec;
+  const loadBalancerSourceRanges = sourceRangesOf(service);
   const isOfFamily = (address: string): boolean => {
     const family = familyOf(address);
     return family !== undefined && ipFamilies.includes(familyNames[family]);

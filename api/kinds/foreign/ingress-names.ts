@@ -12,3 +12,6 @@ export const ownIngressClass = 'gantry';
 
 /** The job of the proxies, and its service account. */
 export const ingressProxy = { namespace: systemNamespace, name: 'ingress' } as const;
+
+/** Its key `token` gives access to the metrics of all proxies, those of Gateways included. */
+export const proxyMetricsSecret = { namespace: systemNamespace, name: 'ingress-metrics' } as const;

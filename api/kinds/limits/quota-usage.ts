@@ -3,8 +3,9 @@
  * Pure. Amounts are those of resourceAmounts: cpu in milli, all else in whole units.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
+import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import { type KindNames, names } from '../names.ts';
+import { gatewayNamespaceOf, gatewayProxies, proxyRequests } from '../services/gateway-proxies.ts';
 import type { Service } from '../services/service.ts';
 import type { PersistentVolumeClaim } from '../storage/persistent-volume-claim.ts';
 import type { Task } from '../tasks/task.ts';
@@ -51,6 +52,30 @@ export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
     return { ...counted, ...claimUsage(object as unknown as PersistentVolumeClaim) };
   if (is(kind, names.Service)) return { ...counted, ...serviceUsage(object as unknown as Service) };
   return counted;
+}
+
+/** The namespace besides its own whose quotas an object counts against: a Gateway's, for the Service of its proxies. */
+export function chargedNamespaceOf(kind: Kind, object: AnyObject): string | undefined {
+  return is(kind, names.Service) ? gatewayNamespaceOf(object) : undefined;
+}
+
+const proxyTask = {
+  spec: {
+    priorityClassName: gatewayProxies.priorityClassName,
+    containers: Object.entries(proxyRequests).map(([name, requests]) => ({ name, resources: { requests } })),
+  },
+} as unknown as AnyObject;
+
+/** What an object of any namespace uses of this quota. */
+export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): ResourceAmounts {
+  const { namespace } = quota.metadata;
+  const isCharged = chargedNamespaceOf(kind, object) === namespace;
+  if (!isCharged && object.metadata.namespace !== namespace) return {};
+  const used = isInScope(quota, kind, object) ? usageOf(kind, object) : {};
+  if (isCharged && isInScope(quota, names.Task, proxyTask))
+    for (let replica = 0; replica < gatewayProxies.replicas; replica++)
+      addAmounts(used, usageOf(names.Task, proxyTask));
+  return used;
 }
 
 function podUsage(spec: Parts): ResourceAmounts {

@@ -1,5 +1,9 @@
 /** Which Secrets the proxies of the way in may read: those that Ingresses of their own classes name for TLS. */
-import { ingressClassAnnotation, ingressController } from '../../kinds/foreign/ingress-names.ts';
+import {
+  ingressClassAnnotation,
+  ingressController,
+  proxyMetricsSecret,
+} from '../../kinds/foreign/ingress-names.ts';
 import { names } from '../../kinds/names.ts';
 import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -14,6 +18,16 @@ export function isNamedByIngress(cache: WatchCache, namespace: string | undefine
     if (isOwn && secrets.includes(secret)) return true;
   }
   return false;
+}
+
+/** Whether Gantry's proxies serve the class of this Ingress. */
+export function isOwnIngress(cache: WatchCache, ingress: AnyObject): boolean {
+  const { className } = whatItNames(ingress);
+  return cache.kind(names.IngressClass).get(className)?.fact(controllerOf) === ingressController;
+}
+
+export function isProxyMetricsSecret(namespace: string | undefined, name: string): boolean {
+  return namespace === proxyMetricsSecret.namespace && name === proxyMetricsSecret.name;
 }
 
 function whatItNames(object: AnyObject): { className: string; secrets: (string | undefined)[] } {

@@ -30,7 +30,9 @@ import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
 import { admitGrants } from './escalation.ts';
+import { admitHostClaims } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
+import { warnOfIngressAnnotations } from './ingress-annotations.ts';
 import { admitLimits } from './limit-ranges.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPastSettings } from './past-settings-use.ts';
@@ -38,6 +40,7 @@ import { admitPod } from './pod-defaults.ts';
 import { admitSecurity } from './pod-security.ts';
 import { admitPriority } from './priority-use.ts';
 import { admitQueue } from './queue-use.ts';
+import { admitSecretUse } from './secret-use.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
 
@@ -78,6 +81,9 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (kindId(served.kind) === kindId(names.Secret)) admitBootstrapToken(call, object);
   if (!old && kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
   if (!old && kindId(served.kind) === kindId(names.Ingress)) admitIngress(call, object);
+  admitSecretUse(call, object, old);
+  admitHostClaims(call, object, old);
+  warnOfIngressAnnotations(call, object);
   if (!old && limited.includes(kindId(served.kind))) admitLimits(call, object);
   if (path.subresource === undefined && kindId(served.kind) === kindId(names.Service))
     admitService(call, object, old);

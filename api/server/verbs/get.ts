@@ -4,7 +4,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
 import { isGranted } from '../access/authorize.ts';
 import { isNamedByGateway } from '../access/gateway-references.ts';
-import { isNamedByIngress } from '../access/ingress-references.ts';
+import { isNamedByIngress, isProxyMetricsSecret } from '../access/ingress-references.ts';
 import { isReferencedFrom } from '../access/node-references.ts';
 import { nodeRefusal } from '../access/node-restriction.ts';
 import { objectAnswer } from '../answers/answer.ts';
@@ -65,6 +65,7 @@ function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, 
   const place = namespace === undefined ? {} : { namespace };
   const asked = { user, verb: 'get', group: '', resource: 'secrets', name, ...place } as const;
   return (
+    isProxyMetricsSecret(namespace, name) ||
     isNamedByIngress(cache, namespace, name) ||
     isNamedByGateway(cache, namespace, name) ||
     isGranted(asked, grants)

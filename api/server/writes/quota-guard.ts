@@ -9,12 +9,13 @@
  * records.
  */
 import {
+  chargedNamespaceOf,
   hardAmounts,
   isInScope,
   isTaskKind,
   missingAmounts,
   shownAmount,
-  usageOf,
+  usageIn,
 } from '../../kinds/limits/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/limits/resource-quota.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -75,15 +76,30 @@ export class QuotaGuard {
 
   /** Runs `act`, which creates the object in a transaction that has in it what its guard gives. */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
-    const { namespace } = addition.object.metadata;
-    if (namespace === undefined || this.#quotasOf(namespace).length === 0) return act();
-    return this.#parts.lock.run(namespace, () => act(() => this.#guard(addition, namespace)));
+    const namespaces = this.#limitedNamespaces(addition);
+    const [first] = namespaces;
+    if (first === undefined) return act();
+    const guard = async (): Promise<GuardedWrite> => {
+      const writes = await Promise.all(namespaces.map((namespace) => this.#guard(addition, namespace)));
+      return {
+        compares: writes.flatMap(({ compares }) => compares),
+        operations: writes.flatMap(({ operations }) => operations),
+      };
+    };
+    return this.#parts.lock.run(first, () => act(guard));
   }
 
   /** Throws ApiError Forbidden when a change of what is there asks for more than is left now; those under way do not count. */
   checkGrowth(change: Addition, old: AnyObject): void {
-    for (const quota of this.#quotasOf(change.object.metadata.namespace ?? ''))
-      this.#check(quota, change, old);
+    for (const namespace of this.#limitedNamespaces(change))
+      for (const quota of this.#quotasOf(namespace)) this.#check(quota, change, old);
+  }
+
+  /** The namespaces that have quotas and that the object counts in. */
+  #limitedNamespaces({ kind, object }: Addition): string[] {
+    return [chargedNamespaceOf(kind, object), object.metadata.namespace].filter(
+      (namespace): namespace is string => namespace !== undefined && this.#quotasOf(namespace).length > 0,
+    );
   }
 
   #quotasOf(namespace: string): CachedObject[] {
@@ -108,14 +124,17 @@ export class QuotaGuard {
   #check(counted: CachedObject, addition: Addition, old?: AnyObject): void {
     const quota = counted.parse() as unknown as ResourceQuota;
     const { of, stored } = storedForm(addition);
-    if (!isInScope(quota, of, stored)) return;
+    if (isTaskKind(of) && !isInScope(quota, of, stored)) return;
     const missing =
       isTaskKind(of) && !old ? missingAmounts(quota, (stored as unknown as Task).spec) : undefined;
     if (missing !== undefined) throw refused(addition, `failed quota: ${quota.metadata.name}: ${missing}`);
     const [hard, used] = [hardAmounts(quota), this.#usedOf(counted, quota, addition)];
-    const before = old ? usageOf(of, storedForm({ ...addition, object: old }).stored) : {};
+    const before = old ? usageIn(quota, of, storedForm({ ...addition, object: old }).stored) : {};
     const wanted = Object.fromEntries(
-      Object.entries(usageOf(of, stored)).map(([name, amount]) => [name, amount - (before[name] ?? 0)]),
+      Object.entries(usageIn(quota, of, stored)).map(([name, amount]) => [
+        name,
+        amount - (before[name] ?? 0),
+      ]),
     );
     const exceeded = Object.keys(hard)
       .filter((name) => (wanted[name] ?? 0) > 0 && (used[name] ?? 0) + wanted[name]! > hard[name]!)
@@ -136,9 +155,7 @@ export class QuotaGuard {
     const sum = { ...used };
     for (const [key, other] of this.#planned) {
       const { of, stored } = storedForm(other);
-      const isElsewhere = stored.metadata.namespace !== quota.metadata.namespace;
-      if (key === own || isElsewhere || !isInScope(quota, of, stored)) continue;
-      addAmounts(sum, usageOf(of, stored));
+      if (key !== own) addAmounts(sum, usageIn(quota, of, stored));
     }
     return sum;
   }

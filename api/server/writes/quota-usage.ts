@@ -2,9 +2,9 @@
  * What is used of each ResourceQuota, kept current by the events of the watch cache: a write that adds to a namespace need
  * not count all that is there. A quota is counted from the moment on when somebody first asks.
  */
-import { countNames, isInScope, usageOf } from '../../kinds/limits/quota-usage.ts';
+import { countNames, usageIn } from '../../kinds/limits/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/limits/resource-quota.ts';
-import { names } from '../../kinds/names.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
@@ -52,13 +52,18 @@ export class QuotaUsage {
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
       // Made once for the quota: each object remembers what it uses.
-      const usage = (object: AnyObject): ResourceAmounts =>
-        isInScope(parsed, kind, object) ? usageOf(kind, object) : {};
+      const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
+      // The Services of the namespace's Gateways are in kube-system.
+      const namespaces = new Set([
+        namespace,
+        ...(kindId(kind) === kindId(names.Service) ? [systemNamespace] : []),
+      ]);
       const objects = this.#cache.kind(kind);
-      for (const object of objects.list({ namespace })) addAmounts(used, object.fact(usage));
+      for (const each of namespaces)
+        for (const object of objects.list({ namespace: each })) addAmounts(used, object.fact(usage));
       return objects.subscribe({
         onEvent: ({ type, object, previous }) => {
-          if (splitKey(object.key).namespace !== namespace) return;
+          if (!namespaces.has(splitKey(object.key).namespace)) return;
           if (previous) addAmounts(used, previous.fact(usage), -1);
           if (type !== 'DELETED') addAmounts(used, object.fact(usage));
           this.onChange();

@@ -2,7 +2,7 @@
  * The whole configuration of HAProxy, and the files it names. Nothing of a user's text is in the configuration itself: hosts and
  * paths are in maps, and names of backends and servers were checked (../decide-routes.ts). Pure.
  */
-import { broken, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
+import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
 import { metricsScript, metricsSections } from './metrics.ts';
 import { type Paths, type Place, pathsIn } from './place.ts';
@@ -68,7 +68,7 @@ export function filesFor(
       [
         settings(place, generation),
         entrances,
-        metricsSections(place),
+        metricsSections(place, routes.metricsTokenDigest),
         backendsText(backends, retries, paths),
       ].join(''),
     ],
@@ -123,6 +123,7 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
     `backend trust\n  server none 127.0.0.1:1 disabled ssl verify required ca-file ${paths.serviceAuthority}\n`,
     `backend ${refused}\n  mode tcp\n`,
     `backend ${broken}\n  http-request return status 500 content-type text/plain string "the rule for this path names no service that there is\\n"\n`,
+    `backend ${forbidden}\n  http-request return status 403 content-type text/plain string "this path requires access control that the proxy does not support\\n"\n`,
   ].join('');
 }
 

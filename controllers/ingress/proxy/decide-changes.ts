@@ -38,6 +38,7 @@ export function freshlyRead(routes: Routes, spares: readonly string[]): Running 
 export function decideChanges(running: Running, routes: Routes, paths: Paths): Changes | undefined {
   if (!isDeepStrictEqual(running.ports, routes.ports)) return undefined;
   if (running.serviceAuthority !== routes.serviceAuthority) return undefined;
+  if (running.metricsTokenDigest !== routes.metricsTokenDigest) return undefined;
   const certificates = certificateCommands(running.certificates, routes.certificates, paths);
   const backends = backendCommands(running, routes, paths);
   if (!certificates || !backends) return undefined;

@@ -8,6 +8,7 @@ import { Loop } from '../../../api/meta/loop.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { type Change, Informer } from '../../../client/informer.ts';
+import { metricsSecretKey, metricsTokenDigest } from '../metrics-token.ts';
 import type { Routes } from '../routes.ts';
 import { isOnlyReport } from '../summary.ts';
 import { Demand } from './demand.ts';
@@ -138,7 +139,7 @@ export class Follower {
     await sleep(clock, gatherMs);
     this.#isChanged = false;
     try {
-      await this.#secrets.want(source.secrets());
+      await this.#secrets.want([...source.secrets(), metricsSecretKey]);
       const routes = source.routes({
         service: (key) => this.#services.cache.get(key),
         secret: (key) => this.#secrets.get(key),
@@ -146,7 +147,8 @@ export class Follower {
       });
       const authority = await this.#authorityFor(routes);
       const trusting = authority === undefined ? routes : { ...routes, serviceAuthority: authority };
-      await driver.apply(trusting, { tidily: isDue });
+      const digest = metricsTokenDigest(this.#secrets.get(metricsSecretKey));
+      await driver.apply({ ...trusting, metricsTokenDigest: digest }, { tidily: isDue });
       if (isDue || !driver.isMakeshift) this.#tidiedMs = clock.monotonicMs();
     } catch (error) {
       this.#isChanged = true;

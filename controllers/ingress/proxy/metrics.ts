@@ -2,16 +2,23 @@
  * What a proxy tells at its port for metrics: HAProxy's own, which are by backend and server, and at a path of their own its counts by rule.
  * Fixed texts. Pure.
  */
+import { metricsSecretKey } from '../metrics-token.ts';
 import { binds, type Place } from './place.ts';
 
 /** Counts by the names of rules (../routes.ts); one that nobody asks for is forgotten after a day. */
 export const rulesTable = 'rules';
 
-/** Probes come from the node's own address, which may be a public one. */
-export const metricsSections = (place: Place): string => `frontend metrics
+/**
+ * Probes come from the node's own address, which may be a public one. Every task can reach the port, so metrics that name routes,
+ * Services or tasks need the token; without it, `/metrics` has only the totals of the process and its frontends.
+ */
+export const metricsSections = (place: Place, tokenDigest?: string): string => `frontend metrics
 ${binds(place, place.listen.metrics)}
   option dontlog-normal
   http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }
+  acl has_token ${tokenDigest ? `http_auth_bearer,sha2(256),hex -m str -i ${tokenDigest}` : 'always_false'}
+  http-request return status 401 hdr www-authenticate Bearer content-type text/plain string "send the token of the Secret ${metricsSecretKey} as a bearer token\\n" if { path /metrics/routes } !has_token
+  http-request set-uri /metrics?scope=global&scope=frontend if { path /metrics } !has_token
   http-request use-service lua.metrics if { path /metrics/routes }
   http-request use-service prometheus-exporter if { path /metrics }
   http-request return status 200 content-type text/plain string "ok\\n"

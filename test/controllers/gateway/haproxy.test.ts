@@ -4,8 +4,9 @@ import { request as requestByTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import type { Gateway } from '../../../api/kinds/resources.ts';
+import type { Gateway, Secret } from '../../../api/kinds/resources.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
+import { metricsTokenDigest } from '../../../controllers/ingress/metrics-token.ts';
 import { patience } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { secretFor, slice } from '../ingress/objects.ts';
@@ -19,6 +20,13 @@ let entrance: Gateway;
 const tasks: Record<string, number> = { web: 9, api: 9, flaky: 9 };
 /** By path: the bodies of requests that flaky got. */
 const tried = new Map<string, string[]>();
+
+const metricsToken = 'a-token';
+const metricsSecret = { data: { token: btoa(metricsToken) } } as unknown as Secret;
+const scrape = (path: string, token?: string) =>
+  fetch(`http://127.0.0.1:${proxy.ports.metrics}${path}`, {
+    headers: token ? { authorization: `Bearer ${token}` } : {},
+  });
 
 beforeAll(async () => {
   const [http = 0, tls = 0, tcp = 0, https = 0] = await freePorts(4);
@@ -82,7 +90,10 @@ beforeAll(async () => {
   });
   /** Tasks listen on this machine, where no Service may lead. */
   const decided = () => {
-    const { routes } = decideGateway(entrance, world);
+    const routes = {
+      ...decideGateway(entrance, world).routes,
+      metricsTokenDigest: metricsTokenDigest(metricsSecret),
+    };
     const here = [...routes.backends].map(
       ([name, servers]) =>
         [name, new Map([...servers].map(([task, at]) => [task, { ...at, address: '127.0.0.1' }]))] as const,
@@ -219,7 +230,7 @@ it('logs and metrics tell the rules of a route apart, although they have one Ser
     const logged = proxy.output.match(/(?<=HTTP\/1.1" HTTPRoute\/default\/counted\/)\S+/g);
     expect(logged?.sort()).toEqual(['1', '2', '3', '4', 'plain', 'plain', 'plain']);
   }, patience);
-  const metrics = await (await fetch(`http://127.0.0.1:${proxy.ports.metrics}/metrics/routes`)).text();
+  const metrics = await (await scrape('/metrics/routes', metricsToken)).text();
   const counts = (what: string) =>
     ['plain', '1', '2', '3', '4'].map((rule) => {
       const name = `gantry_route_${what}_total{kind="HTTPRoute",route_namespace="default",route="counted",rule="${rule}"} `;
@@ -248,3 +259,15 @@ it.each(['127.0.0.1', '::1'])(
     expect(JSON.parse(said).headers).toMatchObject({ 'x-forwarded-for': at, 'x-real-ip': at });
   },
 );
+
+it('names routes and Services in metrics only to clients with the token', async () => {
+  expect(await (await scrape('/metrics', metricsToken)).text()).toContain('default:web');
+  for (const token of [undefined, 'wrong']) {
+    expect((await scrape('/metrics/routes', token)).status).toBe(401);
+    for (const path of ['/metrics', '/metrics?scope=*', '/metrics?scope=backend']) {
+      const totals = await (await scrape(path, token)).text();
+      expect(totals).toContain('haproxy_frontend_http_requests_total');
+      expect(totals).not.toContain('default:');
+    }
+  }
+});

@@ -7,6 +7,8 @@ import {
   GatewayClass,
   HTTPRoute,
   Job,
+  Namespace,
+  Queue,
   ResourceQuota,
   Secret,
   Service,
@@ -113,6 +115,61 @@ test('one whose proxies or address are refused says why, and keeps no other wait
     const { parents } = (await plane.client.get(HTTPRoute, { namespace: 'default', name: 'a' })).status;
     expect(parents).toHaveLength(1);
   }, patience);
+});
+
+const programmed = async (name = place.name) =>
+  (await plane.client.get(Gateway, { ...place, name })).status.conditions?.find(
+    ({ type }) => type === 'Programmed',
+  );
+
+test('a Gateway counts against the quotas of its namespace, also after a restart of the controllers', async () => {
+  const quota = { namespace: 'default', name: 'team' };
+  const hard = { pods: '3', 'requests.cpu': '1', 'services.loadbalancers': '1', 'services.nodeports': '5' };
+  await plane.client.create(ResourceQuota, { metadata: quota, spec: { hard } } as never);
+  const { spec } = await createGateway();
+  const used = {
+    pods: '2',
+    'requests.cpu': '240m',
+    'services.loadbalancers': '1',
+    'services.nodeports': '1',
+  };
+  await vi.waitFor(
+    async () => expect((await plane.client.get(ResourceQuota, quota)).status?.used).toEqual(used),
+    patience,
+  );
+  await plane.stopControllers();
+  await plane.client.create(Gateway, { metadata: { ...place, name: 'more' }, spec } as never);
+  plane.startControllers();
+  const message = expect.stringContaining('exceeded quota: team, requested: pods=2,services.loadbalancers=1');
+  await vi.waitFor(
+    async () =>
+      expect(await programmed('more')).toMatchObject({ status: 'False', reason: 'NoResources', message }),
+    patience,
+  );
+  expect((await plane.client.list(Service, { namespace: 'kube-system' })).items).toHaveLength(1);
+  await plane.client.delete(Gateway, place);
+  await vi.waitFor(
+    async () => expect(await programmed('more')).toMatchObject({ reason: 'AddressNotAssigned' }),
+    patience,
+  );
+});
+
+test('the proxies of a Gateway wait in the queue of its namespace', async () => {
+  const queue = { name: 'team' };
+  await plane.client.create(Queue, { metadata: queue, spec: { limit: { cpu: '100m' } } } as never);
+  const labeled = { metadata: { labels: { 'gantry.dev/queue': queue.name } } };
+  await plane.client.patch(Namespace, { name: 'default' }, { type: 'merge', body: labeled });
+  await plane.client.create(ConfigMap, { metadata: { ...poolRecord }, data: { addresses: '192.0.2.7' } });
+  await plane.addNode('n1');
+  await createGateway();
+  const message = expect.stringMatching(/wait in the queue .*team/);
+  await vi.waitFor(
+    async () => expect(await programmed()).toMatchObject({ reason: 'NoResources', message }),
+    patience,
+  );
+  expect(await plane.tasks('kube-system')).toEqual([]);
+  await plane.client.patch(Queue, queue, { type: 'merge', body: { spec: { limit: { cpu: '1' } } } });
+  await vi.waitFor(async () => expect(await plane.tasks('kube-system')).toHaveLength(2), patience);
 });
 
 test('a route says when the tasks of a mirror speak what copies do not', async () => {

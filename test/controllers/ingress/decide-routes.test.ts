@@ -119,7 +119,7 @@ describe('of two Ingresses', () => {
     expect(decideRoutes(objects).routes.certificates.size).toBe(0);
     expect([...decideRoutes(objects).routes.prefixes.keys()]).toEqual(['shop.example/']);
     expect(problemsOf(objects)['other/theirs']).toEqual([
-      'host shop.example: served for Ingress default/mine, which is older, and for its namespace alone',
+      'host shop.example: Ingress default/mine claimed it first, so only its namespace can use it',
     ]);
   });
 });

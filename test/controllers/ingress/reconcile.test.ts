@@ -117,7 +117,7 @@ test('a class of the users that is marked as the default goes before ours', asyn
   expect((await createIngress('theirs')).spec?.ingressClassName).toBe('nginx');
 });
 
-test('the proxies may read the Secrets that an Ingress of ours names, and no others', async () => {
+test('the proxies may read the Secrets that an Ingress of ours names, their metrics token, and no others', async () => {
   const proxy: HttpClient = plane.clientAs({
     name: 'system:serviceaccount:kube-system:ingress',
     groups: ['system:serviceaccounts', 'system:authenticated'],
@@ -128,6 +128,7 @@ test('the proxies may read the Secrets that an Ingress of ours names, and no oth
     await plane.client.create(Secret, { metadata: { name, namespace: 'default' } } as never);
   const read = (name: string, namespace = 'default') => proxy.get(Secret, { namespace, name });
   await vi.waitFor(() => read('cert'), patience);
+  await vi.waitFor(() => read('ingress-metrics', 'kube-system'), patience);
   for (const refused of [
     read('theirs'),
     read('password'),

@@ -237,3 +237,18 @@ test('a service with addresses of both IP families has rules for each, to endpoi
   // A node without IPv6 has no rules for it.
   expect(servicePortRules({ ...input, nodeAddresses: ['192.0.2.1'] })).toHaveLength(2);
 });
+
+test('the source ranges of a load balancer can be given by the older annotation', () => {
+  const made = service('web', { ...web, type: 'LoadBalancer' });
+  const annotations = {
+    'service.beta.kubernetes.io/load-balancer-source-ranges': '10.0.0.0/8, 192.0.2.0/24',
+  };
+  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.200' }] } };
+  const text = tableOf({
+    services: [{ ...made, metadata: { ...made.metadata, annotations }, status }],
+    slicesOf: () => [slice(endpoints)],
+    node: 'n1',
+    nodeAddresses: ['10.0.0.1'],
+  });
+  expect(text).toContain('ip daddr 192.0.2.200 tcp dport 80 ip saddr != { 10.0.0.0/8, 192.0.2.0/24 } drop');
+});

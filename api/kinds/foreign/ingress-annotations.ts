@@ -1,0 +1,71 @@
+/**
+ * Annotations of other ingress controllers. Gantry implements none of them. Serving an Ingress without one that restricts access
+ * would publish what its author meant to protect, so such an Ingress is not served; the others only cause a warning. Pure.
+ */
+import type { KubeObject } from '../../meta/object-meta.ts';
+
+/** The annotations of this object that Gantry may ignore, separated by commas. */
+export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
+
+/** The part before the slash, for ingress-nginx, F5 NGINX, both HAProxy controllers, Traefik, Kong, the clouds and others. */
+const controllerDomain =
+  /(?:^|\.)(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|appprotect\.f5\.com|haproxy\.(?:org|com)|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|apisix\.apache\.org|ingress\.pomerium\.io|higress\.io|ingress\.citrix\.com|zalando\.org|ingress\.appscode\.com|k8s\.ngrok\.com|ingress\.cilium\.io)$/;
+
+/** Names mean much the same in all controllers, so they are matched whatever the domain. */
+const accessNames: readonly RegExp[] = [
+  /(?:^|[-_.])(?:white|black|allow|deny|block)[-_]?list/,
+  /^(?:auth|basic-auth|jwt|oauth|oidc)(?:$|[-_.])/,
+  /^(?:enable-global-auth|client-ca|client-crl|ingress-auth|frontend-auth|tls_client_ca_secret)$/,
+  /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
+  /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
+  /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
+  // These name objects that hold the configuration, which is where these controllers keep authentication.
+  /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
+];
+
+/** Annotations that restrict access only with some values. */
+const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
+  [
+    /snippets?$|^config-(?:backend|frontend)$|^skipper-(?:filter|predicate|routes)$/,
+    // Case matters: header names and values, such as `X-Frame-Options: DENY`, are capitalized.
+    /(?<![-\w])(?:deny|allow|reject|silent-drop|internal|satisfy|limit_except|return\s+4\d\d|ssl_verify_client)(?![-\w])|access_by_lua|[Aa]uth(?!or)|jwt|oidc|\b(?:ClientIP|Source\w*)\(/,
+  ],
+  [/^scheme$/, /^internal$/],
+  [/^use-private-ip$/, /^true$/],
+  [/^conditions\./, /source-ip/],
+];
+
+/** The annotation is switched off, or admits every client. */
+function restrictsNothing(name: string, value: string): boolean {
+  if (/^(?:|false|off|none)$/i.test(value)) return true;
+  const ranges = value.split(',').map((range) => range.trim());
+  return ranges.includes('0.0.0.0/0') && !/deny|black|block/.test(name);
+}
+
+function restrictsAccess(key: string, value: string): boolean {
+  const name = key.slice(key.indexOf('/') + 1).toLowerCase();
+  if (restrictsNothing(name, value)) return false;
+  return (
+    accessNames.some((pattern) => pattern.test(name)) ||
+    accessValues.some(([names, values]) => names.test(name) && values.test(value))
+  );
+}
+
+/** Sorted keys. `access`: those that restrict access; `other`: the rest. */
+export function unsupportedAnnotations({ metadata: { annotations = {} } }: KubeObject): {
+  access: string[];
+  other: string[];
+} {
+  const ignored = (annotations[ignoreAnnotationsAnnotation] ?? '').split(',').map((key) => key.trim());
+  const keys = Object.keys(annotations)
+    .filter((key) => key.includes('/') && controllerDomain.test(key.slice(0, key.indexOf('/'))))
+    .filter((key) => !ignored.includes(key))
+    .sort();
+  const access = keys.filter((key) => restrictsAccess(key, annotations[key]?.trim() ?? ''));
+  return { access, other: keys.filter((key) => !access.includes(key)) };
+}
+
+/** `subject`: `the Ingress` or `Service web`. */
+export function notServedMessage(subject: string, keys: readonly string[]): string {
+  return `${subject} is not served (requests get 403) because Gantry does not enforce ${keys.join(', ')}; use an ingress controller that does, or list the annotations in ${ignoreAnnotationsAnnotation} to serve it unprotected`;
+}

@@ -1,0 +1,102 @@
+/**
+ * Controllers and proxies read the Secrets that objects name with their own permissions. So that they do not lend these, a user
+ * who adds such a reference, or changes where the Secret is sent, needs `get` on the Secret.
+ *
+ * Secrets that a task mounts are not checked: as in Kubernetes, permission to run tasks in a namespace includes its Secrets.
+ */
+import type { NotifyRule } from '../../kinds/alarms/notify.ts';
+import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
+import type { Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import { isOwnIngress } from '../access/ingress-references.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { qualified } from '../objects/object-lifecycle.ts';
+import { componentNames } from '../user.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
+import { jobSpecsOf } from './job-specs.ts';
+
+interface SecretUse {
+  /** In the namespace of the object, or in kube-system if the object has none. */
+  name: string;
+  field: string;
+  /** Where the contents of the Secret are sent, if they leave the cluster. */
+  url?: string | undefined;
+}
+
+/** Throws ApiError Forbidden. */
+export function admitSecretUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
+  const kind = kindId(served.kind);
+  const find = finders.get(kind);
+  // Controllers copy references from objects that were admitted already, such as a CronJob.
+  if (!find || user.name === componentNames.controllers) return;
+  const uses = find(object, { kind, cache: backend.cache });
+  const before = old && uses.length > 0 ? find(old, { kind, cache: backend.cache }) : [];
+  const { namespace = systemNamespace, name: objectName } = object.metadata;
+  for (const { name, field, url } of uses) {
+    if (before.some((use) => use.name === name && use.url === url)) continue;
+    const asked = { user, verb: 'get', group: '', resource: 'secrets', namespace, name } as const;
+    if (authorize(asked, backend.grants).allowed) continue;
+    const { group, plural } = served.kind;
+    throw new ApiError(
+      'Forbidden',
+      `${qualified(served.kind)} ${JSON.stringify(objectName)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot get Secret ${JSON.stringify(name)} in namespace ${JSON.stringify(namespace)}; naming a Secret here requires the permission to read it`,
+      { group, kind: plural, name: objectName },
+    );
+  }
+}
+
+type Finder = (object: AnyObject, context: { kind: string; cache: WatchCache }) => SecretUse[];
+
+function receivers(rules: readonly NotifyRule[] | undefined, path: string): SecretUse[] {
+  return (rules ?? []).flatMap((rule, index) =>
+    (['webhook', 'alertmanager'] as const).flatMap((type) => {
+      const { secret: name, url } = rule[type] ?? {};
+      return name === undefined ? [] : [{ name, url, field: `${path}.notify[${index}].${type}.secret` }];
+    }),
+  );
+}
+
+const ofSpec: Finder = (object) => receivers((object as unknown as Probe).spec.notify, 'spec');
+
+const ofJobs: Finder = (object, { kind }) =>
+  jobSpecsOf(kind, object).flatMap(({ spec, path }) => receivers(spec.notify, path));
+
+const ofIngress: Finder = (object, { cache }) =>
+  (isOwnIngress(cache, object) ? ((object as unknown as Ingress).spec?.tls ?? []) : []).flatMap(
+    ({ secretName: name }, index) => (name ? [{ name, field: `spec.tls[${index}].secretName` }] : []),
+  );
+
+/** A Secret in another namespace is authorized by a ReferenceGrant there. */
+const ofGateway: Finder = (object, { cache }) => {
+  const { metadata, spec } = object as unknown as Gateway;
+  const gatewayClass = cache.kind(names.GatewayClass).get(spec.gatewayClassName)?.parse();
+  if (gatewayClass?.spec?.['controllerName'] !== gatewayController) return [];
+  return spec.listeners.flatMap(({ tls }, index) =>
+    (tls?.certificateRefs ?? [])
+      .filter(
+        ({ kind, namespace }) =>
+          kind === 'Secret' && (namespace ?? metadata.namespace) === metadata.namespace,
+      )
+      .map(({ name }) => ({ name, field: `spec.listeners[${index}].tls.certificateRefs` })),
+  );
+};
+
+const ofNodePool: Finder = (object) =>
+  (['provision', 'release'] as const).flatMap((step) => {
+    const { secret: name, url } = (object as unknown as NodePool).spec[step]?.webhook ?? {};
+    return name === undefined ? [] : [{ name, url, field: `spec.${step}.webhook.secret` }];
+  });
+
+const finders = new Map<string, Finder>([
+  [kindId(names.Probe), ofSpec],
+  [kindId(names.Job), ofJobs],
+  [kindId(names.CronJob), (object, context) => [...ofSpec(object, context), ...ofJobs(object, context)]],
+  [kindId(names.Workflow), ofJobs],
+  [kindId(names.Ingress), ofIngress],
+  [kindId(names.Gateway), ofGateway],
+  [kindId(names.NodePool), ofNodePool],
+]);
