@@ -3,8 +3,8 @@
  * others show the way to it.
  */
 import { Command } from 'commander';
-import { pino } from 'pino';
 import { defaultNamespace } from '../api/kinds/names.ts';
+import { processLogger } from '../api/meta/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { runProcess, terminated } from '../client/process-life.ts';
@@ -37,7 +37,7 @@ const flags = new Command(component)
   .opts<Flags>();
 
 async function main(): Promise<void> {
-  const logger = pino({ name: component });
+  const logger = processLogger(component);
   const client = connect(await loadConfigFile(flags.kubeconfig));
   const master = await serveMesos({ ...flags, client, logger });
   logger.info({ url: master.url }, 'started');
