@@ -27,6 +27,7 @@ import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { fillAccountSecret } from './account-secrets.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
+import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
 import { admitGrants } from './escalation.ts';
@@ -57,6 +58,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     ...(path.subresource === undefined ? {} : { subresource: path.subresource }),
   });
   if (refusal) throw forbiddenToNode(call, refusal);
+  admitCredentialRecord(call, object);
   if (path.subresource === undefined) {
     admitOwners(call, object, old);
     admitQueue(call, object, old);
@@ -107,10 +109,9 @@ const immortalNamespaces: readonly string[] = [
 ];
 
 /** Throws ApiError Forbidden for the namespaces the cluster itself lives in. */
-export function admitDeletion(
-  { served: { kind } }: Pick<Call, 'served'>,
-  { metadata: { name } }: AnyObject,
-): void {
+export function admitDeletion(call: Call, object: AnyObject): void {
+  guardCredentialRecord(call, object);
+  const [{ kind }, { name }] = [call.served, object.metadata];
   if (kindId(kind) !== kindId(names.Namespace) || !immortalNamespaces.includes(name)) return;
   throw new ApiError(
     'Forbidden',
