@@ -1,6 +1,8 @@
 /** A cluster on several machines, from the first to the last command: server, join, remove, leave. */
-import { writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { apiAccessPath } from '../../api/kinds/names.ts';
+import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { patience } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
@@ -124,6 +126,66 @@ it('a node that was removed stays out until its machine joins with a token', asy
   await expect(second.run('join')).rejects.toThrow('join again with a new token');
   await second.run('join', first.address, '--token', token);
   expect((await first.gantry('get', 'node', 'n2')).stdout).toContain('Ready');
+});
+
+it('the CA and the service account keys are rotated while tasks keep running', async () => {
+  const spec = { ...job.spec.template.spec, serviceAccountName: 'looks' };
+  await first.apply({ ...job, metadata: { name: 'caller' }, spec: { type: 'PerNode', template: { spec } } });
+  const columns = 'custom-columns=:.metadata.uid,:.status.containerStatuses[0].state.running.startedAt';
+  const containers = () => first.kubectl('get', 'pods', '-l', 'gantry.dev/job=caller', '-o', columns);
+  const inTask = async (script: string) =>
+    (await first.gantry('exec', 'task/caller-1-0', '--', 'sh', '-c', `cd ${apiAccessPath}; ${script}`))
+      .stdout;
+  const [running, oldCa, oldToken] = [
+    await containers(),
+    await inTask('cat ca.crt'),
+    await inTask('cat token'),
+  ];
+  expect(running).toMatch(/Z\n.*Z$/);
+  const [oldCaFile, oldAdmin] = [`${first.directory}/old.crt`, `${first.directory}/old.kubeconfig`];
+  writeFileSync(oldCaFile, oldCa);
+  copyFileSync(`${first.directory}/config/admin.kubeconfig`, oldAdmin);
+
+  await first.gantry('certificate', 'rotate-ca');
+  await first.gantry('--kubeconfig', oldAdmin, 'get', 'nodes');
+  await first.gantry('certificate', 'rotate-ca', '--finish');
+  await first.gantry('certificate', 'rotate-sa-key', '--grace', '1s');
+
+  const refused = await first.tryGantry('--kubeconfig', oldAdmin, 'get', 'nodes');
+  expect(refused.stderr).toContain("was not signed by this cluster's authority");
+  const newCa = readFileSync(`${first.directory}/config/pki/ca.crt`, 'utf8').trim();
+  expect(newCa).not.toContain(oldCa);
+  // A client that has only the old ca.crt still verifies the server.
+  const askWith = (bearer: string) =>
+    visitor.ask(
+      `https://${first.address}:6443/api`,
+      '--cacert',
+      oldCaFile,
+      '--oauth2-bearer',
+      bearer,
+      '-m',
+      '30',
+    );
+  await vi.waitFor(async () => {
+    expect(await inTask('cat ca.crt')).toBe(newCa);
+    expect(await askWith(await inTask('cat token'))).toContain('APIVersions');
+  }, patience);
+  expect(await askWith(oldToken)).toContain('Unauthorized');
+  expect(await containers()).toBe(running);
+});
+
+it('a revoked admin.kubeconfig is refused by the API server and by agents, and is replaced', async () => {
+  const { clientCertificate = '', clientKey = '' } = await loadConfigFile(`${first.directory}/kubeconfig`);
+  const leaked = `${first.directory}/leaked.pem`;
+  writeFileSync(leaked, `${clientCertificate}\n${clientKey}`);
+  const flags = ['--cacert', `${first.directory}/config/pki/ca.crt`, '--cert', leaked, '-m', '30'];
+  const askAgent = () => visitor.ask(`https://${second.address}:10250/healthz`, ...flags);
+  expect(await askAgent()).toBe('ok');
+  await first.gantry('certificate', 'revoke', '--user', 'gantry-admin', '--force');
+  expect((await first.tryGantry('get', 'nodes')).stderr).toContain('was revoked');
+  await vi.waitFor(async () => expect(await askAgent()).toContain('was revoked'), patience);
+  await first.gantry('certificate', 'renew-admin', '--config-dir', `${first.directory}/config`);
+  await first.gantry('get', 'nodes');
 });
 
 it('a machine that leaves takes its node with it, and keeps nothing', async () => {

@@ -8,6 +8,7 @@ import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../meta/conditions.ts';
 import { Loop } from '../../meta/loop.ts';
+import { onCredentialsChange } from '../access/revoked-certificates.ts';
 import type { Backend } from '../call.ts';
 import type { ApiDocuments } from '../documents/api-documents.ts';
 import type { ForeignResource } from '../documents/discovery.ts';
@@ -53,6 +54,8 @@ export class ApiServices {
     const wake = (): void => this.#loop.wake();
     this.#unsubscribe = [
       kinds.onChange(wake),
+      // A rotation replaces the CA of the cluster's users.
+      onCredentialsChange(cache, wake),
       cache.kind(names.APIService).subscribe({ onEvent: wake, onReset: wake }),
     ];
     this.#loop.start();
