@@ -12,7 +12,6 @@ import type { RequestPath, ResourcePath } from '../http/request-path.ts';
 import { isJsonObject } from '../schema/json-schema.ts';
 import { compileSchema } from '../schema/schema.ts';
 import type { User } from '../user.ts';
-import { invalid } from './issuers/issuer-config.ts';
 
 const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
 const stages = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const;
@@ -177,8 +176,9 @@ export async function parseAuditPolicy(content: string, file: string): Promise<A
   const policy = value as unknown as AuditPolicy;
   if (causes.length === 0)
     causes.push(...policy.rules.flatMap((rule, at) => ruleCauses(rule, `rules[${at}]`)));
-  if (causes.length > 0) throw invalid(file, causes);
-  return policy;
+  if (causes.length === 0) return policy;
+  const problems = causes.map(({ field, message }) => `${field}: ${message}`);
+  throw new ApiError('BadRequest', `${file}: ${problems.join('; ')}`);
 }
 
 function ruleCauses(

@@ -132,7 +132,7 @@ export class StorageLimits {
     return new ApiError(
       'Forbidden',
       `${qualified(kind)} ${JSON.stringify(name)} is forbidden: exceeded the storage limit of namespace "${namespace}": ` +
-        `its ${what} use ${formatMebibytes(used)} of ${formatBytes(Math.floor(limit))}; delete ${what}, or ask an ` +
+        `its ${what} use ${rounded(used)} of ${formatBytes(Math.floor(limit))}; delete ${what}, or ask an ` +
         `administrator to raise the limit with the annotation ${storageLimitAnnotation} on the namespace`,
       { name, group: kind.group, kind: kind.plural },
     );
@@ -155,6 +155,10 @@ export class StorageLimits {
 /** The cached form has a resourceVersion that the stored form lacks. */
 function growthOf({ bytes, current }: SizedWrite): number {
   return current ? bytes - current.bytes.length + `"resourceVersion":"${current.revision}",`.length : bytes;
+}
+
+function rounded(bytes: number): string {
+  return bytes < 10 * 1024 ** 2 ? `${Math.ceil(bytes / 1024)}Ki` : formatMebibytes(bytes);
 }
 
 function annotatedLimit({ metadata }: AnyObject): number | undefined {

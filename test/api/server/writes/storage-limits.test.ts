@@ -75,7 +75,7 @@ describe('a full namespace', () => {
     ]) {
       expect(status).toBe(403);
       expect(body.message).toMatch(
-        /storage limit of namespace "full": its objects use 1Mi of 1Mi.*storage-limit/,
+        /storage limit of namespace "full": its objects use 9\d\dKi of 1Mi.*storage-limit/,
       );
     }
     const existing = configMapDraft(first.split('/').at(-1)!, text(100));
