@@ -14,9 +14,9 @@ beforeAll(async () => {
   const made = await separateMachines('first', 'second', 'visitor');
   ({ first, second, visitor } = made.machines);
   remove = made.remove;
-  const { stdout } = await first.run('server', '--node-name', 'n1', '--address', first.ipv6Address);
+  const { stdout } = await first.run('server', '--node-name', 'six1', '--address', first.ipv6Address);
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
-  await second.run('join', first.ipv6Address, '--token', token, '--node-name', 'n2');
+  await second.run('join', first.ipv6Address, '--token', token, '--node-name', 'six2');
 });
 afterAll(() => remove?.());
 
@@ -44,7 +44,7 @@ it('runs tasks on both, which reach each other and services by IPv6', async () =
       },
     ],
   });
-  const { status, spec } = await read<Node>('node', 'n2');
+  const { status, spec } = await read<Node>('node', 'six2');
   expect(status.addresses?.[0]).toEqual({ type: 'InternalIP', address: second.ipv6Address });
   const task = await read<Task>('task', 'web-1-0');
   expect(spec.podCIDRs).toEqual([expect.stringMatching(/::\/64$/)]);
@@ -80,14 +80,14 @@ it('an Ingress is served on both, and leads to the tasks of both', async () => {
 it('a load balancer is open to those that it names, and another machine takes its address over', async () => {
   await first.run('server', '--load-balancer-addresses', '2001:db8:7::200');
   const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';
-  await first.gantry('label', 'node/n1', `${excluded}=true`);
+  await first.gantry('label', 'node/six1', `${excluded}=true`);
   const patch = (spec: object) => first.gantry('patch', 'service/web', '-p', JSON.stringify({ spec }));
   const loadBalancerSourceRanges = [`${visitor.ipv6Address}/128`];
   await patch({ type: 'LoadBalancer', externalTrafficPolicy: 'Local', loadBalancerSourceRanges });
   const ask = () => visitor.ask('http://[2001:db8:7::200]/');
   await vi.waitFor(async () => expect(await ask()).toBe('web-1-0'), patience);
-  await first.gantry('label', 'node/n1', `${excluded}-`);
-  await first.gantry('label', 'node/n2', `${excluded}=true`);
+  await first.gantry('label', 'node/six1', `${excluded}-`);
+  await first.gantry('label', 'node/six2', `${excluded}=true`);
   await vi.waitFor(async () => expect(await ask()).toBe('web-0-0'), patience);
   await patch({ loadBalancerSourceRanges: ['2001:db8:8::/64'] });
   await vi.waitFor(async () => expect(await ask()).toBeUndefined(), patience);

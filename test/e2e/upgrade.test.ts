@@ -16,9 +16,9 @@ beforeAll(async () => {
   const made = await separateMachines('server', 'node');
   ({ server, node } = made.machines);
   remove = made.remove;
-  const { stdout } = await server.run('server', '--node-name', 'n1');
+  const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
-  await node.run('join', server.address, '--token', token, '--node-name', 'n2');
+  await node.run('join', server.address, '--token', token, '--node-name', 'up2');
 });
 afterAll(async () => {
   await remove?.();
@@ -53,7 +53,7 @@ it('all machines run the new build, and tasks run on', async () => {
   expect(before).toHaveLength(2);
   const supervisors = [server.supervisor, node.supervisor];
   const { stdout } = await server.run('upgrade', '--to', buildCalled('aaaaaaa', scratch));
-  expect(stdout).toMatch(/n1 runs .*\+aaaaaaa\nn2 runs .*\+aaaaaaa\nall machines run/);
+  expect(stdout).toMatch(/up1 runs .*\+aaaaaaa\nup2 runs .*\+aaaaaaa\nall machines run/);
   expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
   expect((await server.gantry('version')).stdout).toContain('.aaaaaaa');
   expect(await pids()).toEqual(before);
@@ -67,7 +67,7 @@ it('a build that does not run leaves everything as it was', async () => {
   const broken = buildCalled('bbbbbbb', scratch);
   writeFileSync(join(broken, 'dist/nodeagent/main.js'), "throw new Error('not today');\n");
   const failed = server.run('upgrade', '--to', broken);
-  await expect(failed).rejects.toThrow(/n1 went back to the build before[\s\S]*not today/);
+  await expect(failed).rejects.toThrow(/up1 went back to the build before[\s\S]*not today/);
   await eventually('both run the build before', async () =>
     (await versions()).every((build) => build === 'aaaaaaa'),
   );
