@@ -1,10 +1,10 @@
 /** How much there may be: ResourceQuota, LimitRange (core/v1) and HorizontalPodAutoscaler (autoscaling/v2). Read by notation.ts. */
 export const limitsMessages = `
-HorizontalPodAutoscaler: 1 metadata ObjectMeta, 2 spec HorizontalPodAutoscalerSpec,
+HorizontalPodAutoscaler: 1 metadata ObjectMeta, 2 spec! HorizontalPodAutoscalerSpec,
   3 status HorizontalPodAutoscalerStatus
 ResourceQuota: 1 metadata ObjectMeta, 2 spec ResourceQuotaSpec, 3 status ResourceQuotaStatus
 LimitRange: 1 metadata ObjectMeta, 2 spec LimitRangeSpec
-OlderAutoscaler: 1 metadata ObjectMeta, 2 spec OlderAutoscalerSpec, 3 status OlderAutoscalerStatus
+OlderAutoscaler: 1 metadata ObjectMeta, 2 spec! OlderAutoscalerSpec, 3 status OlderAutoscalerStatus
 OlderAutoscalerSpec: 1 scaleTargetRef! CrossVersionObjectReference, 2 minReplicas=1 number, 3 maxReplicas! number,
   4 targetCPUUtilizationPercentage number
 OlderAutoscalerStatus: 1 observedGeneration number, 2 lastScaleTime time, 3 currentReplicas=0 number,
