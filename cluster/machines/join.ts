@@ -52,7 +52,8 @@ export async function joinCluster(
   const invitation = await invitationOf(home, { known: await readMachine(home), server, token, clock });
   if (flags.server) return joinAsServer(newcomer(known, invitation), flags, context);
   if (known?.server) throw removedError(known);
-  refuseServerFlags(flags);
+  for (const flag of serverFlagsIn(flags))
+    output.err(`warning: ${flag} has no effect without --server; add --server, or leave it out\n`);
   const before = await readParts(home);
   const usedServers = known ? await serversOf(home) : [];
   const url = invitation?.config.server ?? (server === undefined ? undefined : serverUrlOf(server));
@@ -93,10 +94,8 @@ export async function joinCluster(
   return 0;
 }
 
-function refuseServerFlags({ agent, port }: JoinFlags): void {
-  const flag = (agent === false && '--no-agent') || (port !== undefined && '--port');
-  if (flag)
-    throw new ApiError('BadRequest', `${flag} applies to servers only: add --server, or leave it out`);
+function serverFlagsIn({ agent, port }: JoinFlags): string[] {
+  return [...(agent === false ? ['--no-agent'] : []), ...(port === undefined ? [] : ['--port'])];
 }
 
 /** The API servers that the node's kubeconfig names. */
