@@ -22,7 +22,7 @@ export function bootGuest(
   scratch: string,
   script: string,
   { memory, timeout }: { memory: string; timeout: number },
-): ResultPromise<{ reject: false }> {
+): ResultPromise {
   const init = join(scratch, 'init.sh');
   writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
   const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
