@@ -6,6 +6,7 @@ import { bootstrapSecretName } from '../../kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { storeRecord } from '../../kinds/nodes/control-plane.ts';
+import { removalPrefix } from '../access/removed-nodes.ts';
 import { storeKey } from '../objects/keys.ts';
 
 const configMap = (name: string): string => storeKey(names.ConfigMap, `${systemNamespace}/${name}`);
@@ -23,5 +24,5 @@ const keys = new Set([
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;
   // Deleting or backdating the record of a removal would make that node's certificates valid again.
-  return exists && key.startsWith(configMap('removed-node-'));
+  return exists && key.startsWith(configMap(removalPrefix));
 }
