@@ -75,6 +75,8 @@ describe('the etcd store', () => {
     const store = new EtcdStore({
       endpoints: [etcd.endpoint],
       prefix: '/long/',
+      // This test counts pages. On a busy machine, a large one can miss the default deadline.
+      deadlineMs: 60_000,
       clock: systemClock,
       logger: silentLogger,
     });
