@@ -39,16 +39,22 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
   const { namespace = '', name } = object.metadata;
   const nowMs = clock.now();
   const inherited = new Map(added.map((claim) => [claim, nowMs]));
-  for (const cached of cache.kind(names.Ingress).list({ namespace })) {
-    const other = cached.parse();
-    if (other.metadata.name === name) continue;
-    const recorded = recordedClaims(other);
-    for (const claim of claimsOf(other)) {
-      const sinceMs = recorded.get(claim) ?? creationMs(other);
-      if (sinceMs < (inherited.get(claim) ?? 0)) inherited.set(claim, sinceMs);
-    }
+  for (const other of cache.kind(names.Ingress).list({ namespace })) {
+    if (other.key === `${namespace}/${name}`) continue;
+    const older = [...other.fact(allTimes)].filter(
+      ([claim, sinceMs]) => sinceMs < (inherited.get(claim) ?? 0),
+    );
+    if (older.length === 0 || !isOwnIngress(cache, other.parse())) continue;
+    for (const [claim, sinceMs] of older) inherited.set(claim, sinceMs);
   }
   return new Map([...times, ...inherited]);
+}
+
+/** Computed once for each cached Ingress: a namespace may have thousands. */
+function allTimes(ingress: AnyObject): Times {
+  const recorded = recordedClaims(ingress);
+  const claims = ingressClaims(ingress as unknown as Ingress);
+  return new Map(claims.map((claim) => [claim, recorded.get(claim) ?? creationMs(ingress)]));
 }
 
 /** The Gateway API orders routes by creation time, so only claims that an edit adds are recorded. */
