@@ -84,8 +84,8 @@ export class EtcdEndpoints {
     this.endpoints = endpoints;
     this.#options = options;
     this.#clock = clock;
-    this.#members = endpoints.map((endpoint) => this.#member(endpoint, tls));
     this.deadlineMs = deadlineMs;
+    this.#members = endpoints.map((endpoint) => this.#member(endpoint, tls));
   }
 
   read<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {

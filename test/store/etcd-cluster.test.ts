@@ -1,8 +1,10 @@
 /** Three members: what a leader's death and a lost quorum look like from the store. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { systemClock } from '../../api/meta/clock.ts';
 import { silentLogger } from '../../api/meta/logger.ts';
 import { seededRandom } from '../../api/meta/random.ts';
+import { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import { EtcdStore } from '../../api/store/etcd-store.ts';
 import { TestEtcd } from '../kit/etcd.ts';
 import { leastMs } from '../kit/time-spent.ts';
@@ -39,6 +41,23 @@ describe('the etcd store on three members', () => {
     await leader.launch();
     expect(gaps(recorder.revisions, first + 1, last - first)).toEqual([]);
     expect(checkHistory(operations, recorder.events.slice(0, -1))).toEqual([]);
+  });
+
+  test('a quiet watch stays open while its member responds', async () => {
+    const endpoints = members.map(({ endpoint }) => endpoint);
+    const etcd = new EtcdEndpoints({ endpoints, clock: systemClock, deadlineMs: 60_000 });
+    const probes = async (): Promise<number> => {
+      const metrics = await (await fetch(`http://${endpoints[0]}/metrics`)).text();
+      return Number(/^grpc_server_started_total\{grpc_method="Status".*\} (\d+)$/m.exec(metrics)?.[1]);
+    };
+    const errors: unknown[] = [];
+    const stream = await etcd.follow((client, options) => client.watchClient.watch(options));
+    stream.on('error', (error) => errors.push(error));
+    const before = await probes();
+    await eventually(async () => expect(errors.length > 0 || (await probes()) >= before + 3).toBe(true));
+    expect(errors).toEqual([]);
+    stream.cancel();
+    etcd.close();
   });
 
   test('its member is frozen: a watch and a lease go on with another one', async () => {
