@@ -17,6 +17,8 @@ mkdir -p /dev/pts /dev/shm
 mount -t devpts devpts /dev/pts
 for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done`;
 
+const niceness = -15;
+
 /** Runs the shell script as the guest's first process. The guest powers off when the script ends. */
 export function bootGuest(
   scratch: string,
@@ -28,9 +30,17 @@ export function bootGuest(
   const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
   const consoles = ['con=null', 'con0=null,fd:1', 'quiet'];
   // Each system call in the guest is a switch between two host processes. That is fast only when both share a core and
-  // neither waits behind other tests.
-  const command = ['--cpu-list', firstAllowedCpu(), 'nice', '-n', '-15', 'linux.uml', ...flags, ...consoles];
-  return execa('taskset', command, { stdin: 'ignore', reject: false, timeout, env: { TMPDIR: '/dev/shm' } });
+  // neither waits behind other tests. Kernels with autogroups share the CPU among sessions, so the guest gets its own.
+  const launcher = `echo ${niceness} > /proc/self/autogroup
+    exec setpriv --pdeathsig TERM taskset --cpu-list ${firstAllowedCpu()} nice -n ${niceness} linux.uml "$@"`;
+  const options = {
+    stdin: 'ignore',
+    reject: false,
+    detached: true,
+    timeout,
+    env: { TMPDIR: '/dev/shm' },
+  } as const;
+  return execa('sh', ['-c', launcher, 'sh', ...flags, ...consoles], options);
 }
 
 function firstAllowedCpu(): string {

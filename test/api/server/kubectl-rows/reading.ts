@@ -57,9 +57,10 @@ export const gets: Row[] = [
     // One row: a look at all nodes, while another row sets one up, would be kept as what that one uses.
     verb: 'top pod, top node',
     act: async (k) => {
-      const node = await measuredNode(k, 'top');
       const containers = [{ name: 'main', image: 'busybox' }];
       await k.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'used' }, spec: { containers } });
+      // After the pod: the server may read the node's usage at any time, and caches it for some seconds.
+      const node = await measuredNode(k, 'top');
       const target = { apiVersion: 'v1', kind: 'Node', name: node };
       const binding = { apiVersion: 'v1', kind: 'Binding', metadata: { name: 'used' }, target };
       const path = `/api/v1/namespaces/${k.namespace}/pods/used/binding`;
