@@ -19,18 +19,24 @@ const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
 /** These tests compute: one worker for each core. Vitest's default would leave one core idle. */
 const quick = { ...limits, maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } };
 
-/** These tests mostly wait for other processes, so more files run at once than there are cores. */
-const waiting = { ...limits, maxWorkers: 4, sequence: { groupOrder: 1 } };
+/** These tests mostly wait for other processes, so one more file runs at once than there are cores. */
+const waiting = {
+  ...limits,
+  maxWorkers: Math.min(availableParallelism() + 1, 6),
+  sequence: { groupOrder: 1 },
+};
+
+/** Loading the modules again for each file would take half as long as the tests. A larger young heap spares collections. */
+const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
 
 export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
     projects: [
-      // Unit test files share a process: loading the modules for each file would take half as long as the tests.
-      { test: { name: 'unit', include: filesOf('unit'), ...quick, isolate: false } },
+      { test: { name: 'unit', include: filesOf('unit'), ...quick, ...sharedProcess } },
       { test: { name: 'smoke', include: filesOf('smoke'), ...quick } },
-      { test: { name: 'integration', include: filesOf('integration'), ...waiting } },
+      { test: { name: 'integration', include: filesOf('integration'), ...waiting, ...sharedProcess } },
       { test: { name: 'e2e', include: filesOf('e2e'), ...waiting } },
     ],
   },

@@ -18,17 +18,28 @@ const kitsThatStartPrograms = [
   'test/controllers/kubernetes/compared-cluster.ts',
 ];
 
-/** These start programs without a kit, or compute for more than about ten seconds. */
+/** These start programs without a kit, or spend many seconds on random inputs, simulations or cryptography. */
 const slow = [
   'test/api/fuzz/fuzz.test.ts',
+  'test/api/server/access/issuers/token-issuers.test.ts',
+  'test/api/server/schema/plain-check.test.ts',
+  'test/cli/backup.test.ts',
+  'test/cli/login.test.ts',
   'test/cli/process.test.ts',
+  'test/cluster/credentials/rotate-ca.test.ts',
   'test/cluster/members/membership.test.ts',
   'test/cluster/questions/policies.test.ts',
+  'test/controllers/certificate-signer/certificate-signer.test.ts',
   'test/controllers/certificate-signer/chains.test.ts',
+  'test/controllers/job/properties.test.ts',
   'test/controllers/main.test.ts',
+  'test/controllers/queue/share-out.test.ts',
   'test/docs/several-machines.test.ts',
   'test/nodeagent/bucket-archive.test.ts',
+  'test/nodeagent/fetch/fetch-files.test.ts',
   'test/processes.test.ts',
+  'test/scheduler/class-index.test.ts',
+  'test/scheduler/sim/elastic-policies.test.ts',
   'test/scheduler/sim/gpu-study.test.ts',
   'test/store/embedded-crash.test.ts',
 ];
