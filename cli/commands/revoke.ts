@@ -110,7 +110,7 @@ function refuseLockout(added: readonly Revocation[], ownCertificate: string | un
     if (user === own?.commonName && (serial === undefined || serial === own.serialNumber))
       throw new ApiError(
         'Conflict',
-        `this would revoke the certificate that this command uses (${user}); add --force if you have another way in, such as 'gantry certificate renew-admin' on a server`,
+        `this would revoke the certificate that this command uses (${user}); add --force if you can get another one, for example with 'gantry certificate renew-admin' on a server`,
       );
   }
 }

@@ -9,7 +9,7 @@ import { isRefusal } from '../ignoring-changes.ts';
 
 export const metricsSecretKey = keyOf({ metadata: proxyMetricsSecret });
 
-/** Creates the Secret if it is missing. If that is refused, the proxies still run, and serve these metrics to nobody. */
+/** Creates the Secret if it is missing. If that is refused, the proxies still run, and refuse all requests for these metrics. */
 export async function ensureMetricsToken({
   cache,
   client,

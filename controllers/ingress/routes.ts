@@ -72,7 +72,7 @@ export interface Routes {
   certificates: ReadonlyMap<string, Certificate>;
   /** PEM of the cluster's authority for services; absent while nobody knows it, or has to. */
   serviceAuthority?: string;
-  /** SHA-256 in hex of the bearer token for metrics that name routes and Services. Absent: nobody gets these. */
+  /** SHA-256 in hex of the bearer token for metrics that name routes and Services. Absent: these are not served. */
   metricsTokenDigest?: string | undefined;
   /** Host → the thumbprint of the account for which an authority asks whether the host is served here. */
   challenges: ReadonlyMap<string, string>;
@@ -85,7 +85,7 @@ export function ruleName(kind: string, { metadata: { namespace, name } }: KubeOb
     .join('/');
 }
 
-/** Of hosts that nobody has claimed. */
+/** Of unclaimed hosts. */
 export const anySite = '*';
 /** In `exact`: who gets what nobody else does. */
 export const fallback = '!';

@@ -53,7 +53,7 @@ export function standaloneApplicant(task: Task): Applicant {
   const { metadata, spec } = task;
   const isWaiting = waitsForQueue(task);
   const held = isWaiting ? 0 : 1;
-  // It takes nothing from the queue while it also waits for somebody else.
+  // It takes nothing from the queue while it also has another scheduling gate.
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
   // A unit displaces no job before the time of its Reservation.

@@ -51,7 +51,7 @@ function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
   const field = `metadata.annotations[${requireUseAnnotation}]`;
   if (said === undefined || said === 'false') return [];
   if (said !== 'true') return [unsupported(field, said, ['true', 'false'])];
-  return globalDefault ? [forbidden(field, 'everybody may use the global default class')] : [];
+  return globalDefault ? [forbidden(field, 'all users may use the global default class')] : [];
 }
 
 export const priorityClassKind = defineKind<PriorityClass>({

@@ -67,7 +67,7 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
       ]);
     return;
   }
-  // The copy of a standalone task, as from `kubectl get -o yaml`, waits for a queue anew.
+  // The copy of a standalone task, as from `kubectl get -o yaml`, waits for a queue again.
   Object.assign(task, outsideQueue(task));
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
