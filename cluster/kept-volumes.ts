@@ -7,10 +7,12 @@
  *
  * Invariant: a `down` that was interrupted continues in the same directory.
  */
+
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defaultNamespace } from '../api/kinds/names.ts';
 import { affinityTo, localClassName } from '../api/kinds/storage/volume-names.ts';
+import { compactTimestamp } from '../api/meta/object-meta.ts';
 import { clusterNameWords } from '../cli/local-cluster-name.ts';
 import { runCommand } from '../nodeagent/command.ts';
 import { type StoredVolume, storedVolumes, volumeLines } from '../nodeagent/volumes/stored-volumes.ts';
@@ -37,7 +39,7 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const volumes = await clusterVolumes(home);
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
-  const directory = join(`${home.directory}.volumes`, mtime.toISOString().replace(/[-:]|\.\d+/g, ''));
+  const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
   // Only the owner can list the names, as in the node's directory.
   await mkdir(directory, { recursive: true, mode: 0o711 });
   const own = ownNodes(record).map(({ name }) => name);

@@ -115,6 +115,11 @@ export function timestamp(epochMs: number): string {
   return timestamps.get(Math.floor(epochMs / 1000), timestampOf);
 }
 
+/** For file names: `20300101T000000Z`. */
+export function compactTimestamp(epochMs: number): string {
+  return timestamp(epochMs).replace(/[-:]/g, '');
+}
+
 const timestamps = new Memo<number, string>(100);
 
 function timestampOf(epochSeconds: number): string {

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { readBackup } from '../../api/meta/backup-file.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { sealingKeyOf } from '../../api/meta/sealing-key.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { age } from '../output/age.ts';
@@ -37,7 +37,7 @@ export const backup: CommandFunction<BackupOptions> = async (context, [target = 
   await mkdir(target, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
     throw new UsageError(`with --keep, ${JSON.stringify(target)} must be a directory: ${messageOf(error)}`);
   });
-  const time = timestamp(context.clock.now()).replace(/[-:]|\.\d+/g, '');
+  const time = compactTimestamp(context.clock.now());
   await save(context, join(target, `gantry-${time}.backup`));
   const files = (await readdir(target)).filter((name) => scheduledName.test(name)).sort();
   for (const name of files.slice(0, -count)) await rm(join(target, name));

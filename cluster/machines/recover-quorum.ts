@@ -16,7 +16,7 @@ import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { sleep } from '../../api/meta/clock.ts';
 import { silentLogger } from '../../api/meta/logger.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { noteKey, readMoveNote } from '../../api/store/continued-store.ts';
 import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
 import { openStore } from '../../api/store/open-store.ts';
@@ -148,7 +148,7 @@ async function isListening(url: string): Promise<boolean> {
 
 /** A name beside etcd's data directory, such as `store.before-recovery-20260102T030405Z`. */
 export function besideStore({ home, clock }: OnMachine, label: string): string {
-  return `${home.store}.${label}-${timestamp(clock.now()).replace(/[-:]/g, '')}`;
+  return `${home.store}.${label}-${compactTimestamp(clock.now())}`;
 }
 
 /** The copy gets its name only when it is complete and on the disk. */
