@@ -98,7 +98,7 @@ function quorumRow(members: readonly MemberReport[]): Row {
   if (spare < 0) return { part, isWell: false, words: `lost, ${count}: start the others; ${recoveryAdvice}` };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
-  // Whoever runs a single server knows this.
+  // A single server never tolerates a failure, so it gets no warning.
   return { part, isWell: true, isAtRisk: spare === 0 && members.length > 1, words: `${count}; ${tolerance}` };
 }
 

@@ -95,7 +95,7 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
   );
 }
 
-/** Not from /sys/class/net: that shows the network namespace of whoever mounted it, which differs under `nsenter --net`. */
+/** Not from /sys/class/net: that shows the network namespace of the process that mounted it, which differs under `nsenter --net`. */
 export function hasLink(device: string): boolean {
   const lines = readFileSync('/proc/self/net/dev', 'utf8').split('\n');
   return lines.some((line) => line.trimStart().startsWith(`${device}:`));

@@ -131,7 +131,7 @@ export async function issue(parsed: ParsedRequest, files: AuthorityFiles, wish: 
 }
 
 /**
- * A certificate for the name and key of another root CA, with its chain: through it, whoever trusts only `authority` also
+ * A certificate for the name and key of another root CA, with its chain: through it, a client that trusts only `authority` also
  * trusts what `root` signs. Throws ApiError BadRequest when `authority` may have no CA under it.
  */
 export async function crossSign(root: string, authority: Authority, nowMs: number): Promise<string> {

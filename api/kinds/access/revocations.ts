@@ -18,7 +18,7 @@ export interface Revocation {
 /** A client certificate that TLS has verified. */
 export interface PresentedCertificate {
   commonName: string;
-  /** Not its fingerprint: whoever holds a certificate can change that by encoding the signature differently. */
+  /** Not its fingerprint: the holder of a certificate can change that by encoding the signature differently. */
   serialNumber?: string;
   validFromMs?: number;
 }

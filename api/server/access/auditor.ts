@@ -31,7 +31,7 @@ export interface RequestFacts {
   verb: string;
   path: RequestPath;
   query: URLSearchParams;
-  /** Who authenticated; undefined when nobody did. */
+  /** The authenticated user; undefined before authentication, or when it failed. */
   caller: User | undefined;
   /** Whose permissions apply: the caller, or the user it impersonates. */
   user: User | undefined;

@@ -1,5 +1,5 @@
 /**
- * Guards the ConfigMaps that decide which credentials the cluster accepts. Whoever writes them can undo a revocation or add a
+ * Guards the ConfigMaps that decide which credentials the cluster accepts. A user who writes them can undo a revocation or add a
  * CA, so permission to write ConfigMaps in kube-system is not enough.
  */
 import { credentialsRecord, entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';

@@ -1,6 +1,6 @@
 /**
- * Two groups have Jobs and CronJobs, and kubectl's plain words mean those of batch/v1. Whoever asks these for one that is
- * Gantry's own is told where it is, and whoever lists them with kubectl is warned: in earlier releases the same words meant Gantry's.
+ * Two groups have Jobs and CronJobs, and kubectl's plain words mean those of batch/v1. In earlier releases they meant
+ * Gantry's, so a NotFound error names Gantry's object of that name, and a list by kubectl warns when it leaves some out.
  */
 import { type KindNames, names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
