@@ -37,7 +37,7 @@ const shop = [
                 'mkdir -p /www && date > /www/index.html && exec httpd -f -p "$PORT" -h /www',
               ],
               ports: [{ name: 'http', containerPort: 80, hostPort: 0 }],
-              readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1 },
+              readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1, timeoutSeconds: 30 },
             },
           ],
         },

@@ -599,7 +599,7 @@ describe('a task with a network of its own', () => {
                 'mkdir /tmp/www; hostname > /tmp/www/index.html; exec httpd -f -p 80 -h /tmp/www',
               ],
               ports: [{ name: 'http', containerPort: 80, ...port }],
-              readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1 },
+              readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1, timeoutSeconds: 30 },
             },
           ],
         },
@@ -733,6 +733,8 @@ describe('a task with a network of its own', () => {
         hostNetwork: false,
         nodeSelector: { 'kubernetes.io/hostname': 'n1' },
         terminationGracePeriodSeconds: 0,
+        // By default a lookup gives up after 10 s, and on a busy machine the agent can take longer to restart.
+        dnsConfig: { options: [{ name: 'timeout', value: '5' }] },
         containers: [{ name: 'main', image: 'busybox', command }],
       },
     });
@@ -752,7 +754,7 @@ describe('a task with a network of its own', () => {
     }, patience);
     const before = (await answers()).length;
     await vi.waitFor(async () => expect((await answers()).length).toBeGreaterThan(before), patience);
-    expect(await answers()).not.toContain('failed');
+    expect((await answers()).filter((line) => line !== 'ok')).toEqual([]);
     await cluster.succeed('delete', 'task/asker', '--timeout=60s');
     for (const job of ['near', 'far', 'visitor'])
       await cluster.succeed('delete', `job/${job}`, '--timeout=60s');
