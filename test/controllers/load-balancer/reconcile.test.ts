@@ -1,12 +1,13 @@
 /** The load balancer controller on the real API server: what a user sees, and who answers when a node is gone. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { ConfigMap, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
+import { ConfigMap, EndpointSlice, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
 import {
   answeringNodeAnnotation,
   balanced,
   pendingCondition,
   poolRecord,
 } from '../../../api/kinds/services/load-balancer.ts';
+import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { silentLogger } from '../../../api/meta/logger.ts';
@@ -55,6 +56,9 @@ async function expose(name: string, more: object = {}): Promise<void> {
 const addressOf = async (name: string): Promise<string | undefined> =>
   (await cluster.client.get(Service, at(name))).status.loadBalancer?.ingress?.[0]?.ip;
 
+const answering = async (): Promise<string | undefined> =>
+  (await cluster.client.get(Service, at('web'))).metadata.annotations?.[answeringNodeAnnotation];
+
 /** Says that the node lives, and answers for addresses. */
 async function renew(name: string): Promise<void> {
   const metadata = {
@@ -68,6 +72,39 @@ async function renew(name: string): Promise<void> {
   };
   const body = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata, spec };
   await cluster.client.patch(Lease, metadata, { type: 'apply', body, fieldManager: 'agent', force: true });
+}
+
+/** Advances the clock while only these nodes renew their leases. */
+async function renewFor(seconds: number, nodes: readonly string[]): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    for (const name of nodes) await renew(name);
+    await cluster.clock.advance(1_000);
+  }
+}
+
+/** Gives the service `web` one endpoint on each node, ready or not. */
+async function setEndpoints(readyByNode: Record<string, boolean>): Promise<void> {
+  const metadata = { ...at('web'), labels: { [serviceNameLabel]: 'web' } };
+  const endpoints = Object.entries(readyByNode).map(([nodeName, ready], index) => ({
+    addresses: [`10.88.${index}.2`],
+    nodeName,
+    conditions: { ready },
+  }));
+  const body = {
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    metadata,
+    addressType: 'IPv4',
+    endpoints,
+  };
+  await cluster.client.patch(EndpointSlice, metadata, { type: 'apply', body, fieldManager: 'test' });
+}
+
+/** Stops the controller, and starts a new one after every lease has expired. */
+async function restart(pool: string): Promise<void> {
+  await runtime.stop({ graceMs: 0 });
+  await cluster.clock.advance(60_000);
+  await run(pool);
 }
 
 async function addNode(name: string): Promise<void> {
@@ -137,22 +174,43 @@ it('another node answers within seconds when the one that did is not heard, what
   await expose('web');
   await cluster.until(() => addressOf('web'));
   await expose('bad');
-  const answering = async (): Promise<string | undefined> =>
-    (await cluster.client.get(Service, at('web'))).metadata.annotations?.[answeringNodeAnnotation];
   const first = await cluster.until(answering);
   const other = first === 'n1' ? 'n2' : 'n1';
-  for (let second = 0; second < 8; second++) {
-    for (const name of ['n1', 'n2']) await renew(name);
-    await cluster.clock.advance(1_000);
-  }
+  await renewFor(8, ['n1', 'n2']);
   expect(await answering()).toBe(first);
-  for (let second = 0; second < 8; second++) {
-    await renew(other);
-    await cluster.clock.advance(1_000);
-  }
+  await renewFor(8, [other]);
   expect(await answering()).toBe(other);
   expect(await addressOf('web')).toBe('192.0.2.200');
   const { items } = await cluster.client.list(Event, { namespace: 'default' });
   const said = items.filter(({ involvedObject }) => involvedObject.name === 'bad');
   expect(said.map(({ message, count }) => [message, count])).toEqual([['a webhook says no', 1]]);
+});
+
+it('an address stays on its node after a cluster restart, although another node reports first', async () => {
+  await addNode('n2');
+  await run('192.0.2.200');
+  await expose('web');
+  expect(await cluster.until(answering)).toBe('n2');
+  await addNode('n1');
+  await restart('192.0.2.200');
+  await renewFor(4, ['n1']);
+  await renewFor(8, ['n1', 'n2']);
+  expect(await answering()).toBe('n2');
+});
+
+it('with externalTrafficPolicy Local, the first node with a ready endpoint after a restart takes the address and keeps it', async () => {
+  for (const name of ['n1', 'n2']) await addNode(name);
+  await setEndpoints({ n1: false, n2: true });
+  await run('192.0.2.200');
+  await expose('web', { externalTrafficPolicy: 'Local' });
+  expect(await cluster.until(answering)).toBe('n2');
+  await restart('192.0.2.200');
+  // n2 is healthy, but cannot serve a connection until its own endpoint is ready.
+  await setEndpoints({ n1: true, n2: false });
+  await renewFor(2, ['n1', 'n2']);
+  expect(await answering()).toBe('n1');
+  // Moving back would end the connections through n1.
+  await setEndpoints({ n1: true, n2: true });
+  await renewFor(8, ['n1', 'n2']);
+  expect(await answering()).toBe('n1');
 });
