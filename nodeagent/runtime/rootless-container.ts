@@ -5,6 +5,7 @@
  *   <directory>/  config.json, upper/, work/, root/, runc/, namespace (a pid in it), pid (of the first process)
  */
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
@@ -80,6 +81,12 @@ export async function rootlessCommand(
   const runc = ['runc', '--root', join(directory, 'runc'), '--log', '/dev/null'];
   const exec = ['exec', '--pid-file', pidFile, basename(directory), ...command];
   return [...(await wayInto(directory)), ...runc, ...exec];
+}
+
+/** A `runc run` that was killed leaves its state behind and, where the user may create them, cgroups named after the container. */
+export async function cleanUpRootless(directory: string): Promise<void> {
+  const [root, cid] = [join(directory, 'runc'), basename(directory)];
+  if (existsSync(join(root, cid))) await tryCommand('runc', ['--root', root, 'delete', '--force', cid]);
 }
 
 async function wayInto(directory: string): Promise<string[]> {

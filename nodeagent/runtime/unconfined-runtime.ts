@@ -21,7 +21,13 @@ import { ExitFiles } from './exit-files.ts';
 import { plainExec } from './oci/exec-line.ts';
 import { ExecProcess } from './oci/exec-process.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
-import { pidIn, prepareRootless, rootlessCommand, rootlessExec } from './rootless-container.ts';
+import {
+  cleanUpRootless,
+  pidIn,
+  prepareRootless,
+  rootlessCommand,
+  rootlessExec,
+} from './rootless-container.ts';
 import {
   type ContainerSpec,
   type ContainerState,
@@ -150,6 +156,7 @@ export class UnconfinedRuntime implements Runtime {
       if (this.#clock.monotonicMs() >= untilMs) throw new Error(`process ${identity.pid} cannot be killed`);
       await sleep(this.#clock, killPollMs);
     }
+    await cleanUpRootless(this.#directory(cid));
     await rm(this.#directory(cid), { recursive: true, force: true });
     await this.#exits.remove(cid);
   }
