@@ -11,6 +11,7 @@ import type { DevicePool } from './pools/device-pool.ts';
 import type { TaskRecord } from './task/task-record.ts';
 import type { ApiAccess } from './volumes/api-access.ts';
 import type { ClaimDirectories } from './volumes/claim-directories.ts';
+import type { FetchCaches } from './volumes/fetch-caches.ts';
 import type { AllowedPath } from './volumes/host-path.ts';
 import type { TaskCertificates } from './volumes/task-certificates.ts';
 
@@ -74,6 +75,8 @@ export interface NodeFacts {
   };
   /** What containers without an image can run of the agent's own; absent: nothing. */
   programs?: AgentPrograms;
+  /** For `gantry-fetch --cache`; absent: it downloads every time. */
+  fetchCaches?: FetchCaches;
   /** Absent with the unconfined driver. */
   cgroups?: Cgroups;
   /** The disk that tasks' files are on, `254:0`; absent: none that can be limited. */

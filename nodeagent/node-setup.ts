@@ -32,6 +32,7 @@ import type { DriverName, Runtime } from './runtime/runtime.ts';
 import type { TaskRecord } from './task/task-record.ts';
 import { ApiAccess } from './volumes/api-access.ts';
 import { ClaimDirectories } from './volumes/claim-directories.ts';
+import { FetchCaches } from './volumes/fetch-caches.ts';
 import { TaskCertificates } from './volumes/task-certificates.ts';
 import { volumeDirectoryIn } from './volumes/task-directory.ts';
 
@@ -150,6 +151,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     sharedDirectories,
     bootId: bootId(),
     programs,
+    fetchCaches: new FetchCaches({ rootDirectory, client, clock }),
     devices,
     memoryBytes: resourceAmounts(capacity)['memory'] ?? 0,
     volumeDirectory: volumeDirectoryIn(rootDirectory),

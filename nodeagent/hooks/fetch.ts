@@ -3,8 +3,8 @@
  * `gantry-fetch` (nodeagent/fetch) also finds what tasks of the same namespace have fetched before; its users cannot put
  * anything there but by fetching it. After the volumes and the directories of the node.
  */
-import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { messageOf } from '../../api/meta/api-error.ts';
 import type { StartHook } from './hook.ts';
 import { isPlainProcess } from './hook.ts';
 
@@ -34,11 +34,12 @@ export const fetchHook: StartHook = async (start) => {
     { source: programs.directory, destination: `${place}/programs`, readOnly: true },
   ];
   spec.args = [`${place}/node`, `${place}/programs/${program}`, ...words];
-  if (name !== fetchName) return undefined;
-  const cache = join(node.volumeDirectory, '..', 'fetched', record.task.metadata.namespace ?? '');
-  await mkdir(cache, { recursive: true, mode: 0o711 });
-  // Whoever the task runs as.
-  await chmod(cache, 0o777);
+  if (name !== fetchName || !words.includes('--cache')) return undefined;
+  const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
+    const message = `${fetchName} downloads without the node's cache: ${messageOf(error)}`;
+    start.onEvent('Warning', 'FetchCacheUnavailable', message);
+  });
+  if (!cache) return undefined;
   spec.mounts.push({ source: cache, destination: `${place}/cache`, readOnly: false });
   spec.env = [...(spec.env ?? []), `GANTRY_FETCH_CACHE=${place}/cache`];
   return undefined;

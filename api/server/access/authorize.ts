@@ -203,8 +203,8 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['create'], group: '', resources: ['nodes/removal'], name },
     // To renew its own.
     { ...bootstrapRule, verbs: ['get', 'create'] },
-    // Its uid is that of the cluster.
-    { verbs: ['get'], group: '', resources: ['namespaces'], name: systemNamespace },
+    // The UID of kube-system identifies the cluster. The node restriction limits the others to those of its tasks.
+    { verbs: ['get'], group: '', resources: ['namespaces'] },
     {
       verbs: ['get', ...write],
       group: 'coordination.k8s.io',

@@ -1,9 +1,10 @@
 /**
- * Which ConfigMaps and Secrets a node may read: those that tasks bound to it, and not over, refer to; of what they were before, only
+ * Which namespaces, ConfigMaps and Secrets a node may read: those that tasks bound to it, and not over, refer to; of what they were before, only
  * what such a task has.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
+import { systemNamespace } from '../../kinds/names.ts';
 import { pinsOf } from '../../kinds/storage/task-settings.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
@@ -27,11 +28,15 @@ export function isReferencedFrom(
 ): boolean {
   // What is there may be for everybody.
   if (namespace === publicNamespace && plural === 'configmaps') return true;
+  const isNamespace = plural === 'namespaces';
+  if (isNamespace && name === systemNamespace) return true;
+  const taskNamespace = isNamespace ? name : namespace;
   const tasks = kinds.byPlural('gantry.dev', 'v1', 'tasks');
-  if (!tasks || namespace === undefined) return false;
-  for (const cached of cache.kind(tasks.kind).list({ namespace })) {
+  if (!tasks || taskNamespace === undefined) return false;
+  for (const cached of cache.kind(tasks.kind).list({ namespace: taskNamespace })) {
     if (cached.field(tasks.kind, 'spec.nodeName') !== node) continue;
     if (isTerminal(cached.field(tasks.kind, 'status.phase') as TaskPhase | undefined)) continue;
+    if (isNamespace) return true;
     const { metadata, spec } = cached.parse() as unknown as Task;
     const { configMaps, secrets } = taskReferences(spec);
     if (!(plural === 'secrets' ? secrets : configMaps).has(name)) continue;

@@ -1,6 +1,6 @@
 /**
  * What a node agent may touch, once the object is known: its own Node and Lease, tasks bound to it, the
- * ConfigMaps and Secrets these refer to, and its own events. A stolen node credential is worth that node's tasks and nothing more (NodeRestriction of
+ * namespaces, ConfigMaps and Secrets these refer to, and its own events. A stolen node credential is worth that node's tasks and nothing more (NodeRestriction of
  * Kubernetes).
  */
 
@@ -67,7 +67,9 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
         ? undefined
         : `a node may only read ${kind.plural} that tasks bound to it refer to`;
     case '/namespaces':
-      return change.verb === 'get' ? undefined : 'a node may only read a namespace';
+      return change.verb === 'get' && change.isReferenced?.(node)
+        ? undefined
+        : 'a node may only read kube-system and the namespaces of tasks bound to it';
     case '/services':
     case 'discovery.k8s.io/endpointslices':
     case 'networking.k8s.io/networkpolicies':

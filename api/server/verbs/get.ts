@@ -40,7 +40,7 @@ export async function readObject(call: Call): Promise<CachedObject> {
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
   // To whoever may not read it, what is there and what is not look the same.
-  const mayTell = kind.group !== '' || !['configmaps', 'secrets'].includes(kind.plural);
+  const mayTell = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
   if (!object && mayTell) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;

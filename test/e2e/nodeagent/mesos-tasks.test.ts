@@ -5,10 +5,12 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Task } from '../../../api/kinds/resources.ts';
+import { Namespace, type Task } from '../../../api/kinds/resources.ts';
+import { systemClock } from '../../../api/meta/clock.ts';
 import type { ContainerInfo, TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
 import { taskDraft } from '../../../frameworks/tasks/task-draft.ts';
 import { statusesOf } from '../../../frameworks/tasks/task-statuses.ts';
+import { FetchCaches } from '../../../nodeagent/volumes/fetch-caches.ts';
 import { info, launch, stored } from '../../frameworks/tasks/tasks.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
@@ -25,15 +27,19 @@ describe('tasks of Mesos', () => {
   const programs = { node: process.execPath, directory: join(import.meta.dirname, '../../../dist') };
   let server: Server;
   let address: string;
+  let downloads = 0;
 
   beforeAll(async () => {
     server = createServer(({ url }, response) => {
       if (url !== '/words.gz') response.writeHead(404);
+      else downloads++;
       response.end(url === '/words.gz' ? gzipSync('fetched before\n') : '');
     });
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    await agent.up({ programs });
+    const { client, rootDirectory } = agent;
+    await client.create(Namespace, { metadata: { name: 'default' } });
+    await agent.up({ programs, fetchCaches: new FetchCaches({ rootDirectory, client, clock: systemClock }) });
   });
   afterAll(async () => {
     await agent.remove();
@@ -67,6 +73,7 @@ describe('tasks of Mesos', () => {
         readFileSync(agent.inside(running, `${sandbox}/${file}`), 'utf8');
       await eventually('its words are there', async () => read('stdout') !== '' && read('stderr') !== '');
       expect([read('stdout'), read('stderr')]).toEqual(['fetched before\n', `t1 in ${sandbox}\n`]);
+      expect(downloads).toBe(1);
       writeFileSync(agent.inside(running, '/tmp/go'), '');
       expect(statusOf(await agent.over(name))).toMatchObject({ state: 'TASK_FINISHED' });
       await agent.delete(name);

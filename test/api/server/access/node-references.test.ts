@@ -78,6 +78,17 @@ describe('ConfigMaps and Secrets, as a node sees them', () => {
     if (status === 403) expect(answer.body.message).toContain('tasks bound to it');
   });
 
+  test.each([
+    ['a', 'default', 200],
+    ['a', 'other', 403],
+    ['a', 'guessed', 403],
+    ['c', 'default', 403],
+    ['c', 'kube-system', 200],
+  ])('node %s reading the namespace %s gets %i', async (node, name, status) => {
+    const answer = await server.get(`/api/v1/namespaces/${name}`, { user: nodeUser(node) });
+    expect(answer.status).toBe(status);
+  });
+
   test('are neither listed, watched, written nor deleted', async () => {
     const options = { user: nodeUser('a') };
     const url = core('default', 'secrets', 'a-volume');

@@ -1,0 +1,51 @@
+/**
+ * The directories in which `gantry-fetch --cache` keeps files: `<root>/fetch-cache/<namespace name>/<namespace UID>`. The UID
+ * separates a recreated namespace from its predecessor.
+ */
+import { chmod, mkdir, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Namespace, Task } from '../../api/kinds/resources.ts';
+import type { Clock } from '../../api/meta/clock.ts';
+import type { Client } from '../../client/client.ts';
+import { answerInTime } from './answer-in-time.ts';
+import { removeFiles } from './task-directory.ts';
+
+export interface FetchCachesOptions {
+  rootDirectory: string;
+  client: Pick<Client, 'get'>;
+  clock: Clock;
+}
+
+export class FetchCaches {
+  readonly #options: FetchCachesOptions;
+
+  constructor(options: FetchCachesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Creates the cache of the task's namespace, and removes those of earlier namespaces with the same name. Throws when the API
+   * server does not confirm which namespace the task belongs to.
+   */
+  async open(task: Task): Promise<string> {
+    const { rootDirectory, clock } = this.#options;
+    const uid = await answerInTime(clock, this.#namespaceUid(task));
+    const parent = join(rootDirectory, 'fetch-cache', task.metadata.namespace ?? '');
+    const directory = join(parent, uid);
+    await mkdir(directory, { recursive: true, mode: 0o711 });
+    // A task can run as any user.
+    await chmod(directory, 0o777);
+    for (const other of await readdir(parent)) if (other !== uid) await removeFiles(join(parent, other));
+    return directory;
+  }
+
+  async #namespaceUid({ metadata: { namespace = '', name, uid } }: Task): Promise<string> {
+    const { client } = this.#options;
+    const { metadata } = await client.get(Namespace, { name: namespace });
+    // The node may not know yet that the task was deleted with an earlier namespace. A task that still exists after the
+    // namespace was read belongs to that namespace.
+    const current = await client.get(Task, { namespace, name });
+    if (current.metadata.uid !== uid) throw new Error(`task "${name}" was deleted`);
+    return metadata.uid ?? '';
+  }
+}
