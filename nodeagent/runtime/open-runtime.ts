@@ -2,6 +2,7 @@
 import type { Logger } from '../../api/meta/logger.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { OciRuntime } from './oci/oci-runtime.ts';
+import { PrivateFileScan } from './oci/private-file-scan.ts';
 import type { DriverName, Runtime } from './runtime.ts';
 import { UnconfinedRuntime } from './unconfined-runtime.ts';
 
@@ -21,8 +22,14 @@ export async function openRuntime(
   { cgroups, criEndpoint, ...place }: RuntimePlace,
 ): Promise<Runtime> {
   if (driver === 'unconfined' || !cgroups) return new UnconfinedRuntime(place);
-  if (driver === 'oci') return new OciRuntime(place);
+  const startScan = (): PrivateFileScan => new PrivateFileScan({ logger: place.logger }).start();
+  if (driver === 'oci') return new OciRuntime({ ...place, privateFiles: startScan() });
   const { CriRuntime } = await import('./cri/cri-runtime.ts');
   if (criEndpoint) await (await import('./cri/engine-settings.ts')).checkEngine(criEndpoint);
-  return new CriRuntime({ ...place, cgroups, ...(criEndpoint ? { endpoint: criEndpoint } : {}) });
+  return new CriRuntime({
+    ...place,
+    cgroups,
+    privateFiles: startScan(),
+    ...(criEndpoint ? { endpoint: criEndpoint } : {}),
+  });
 }

@@ -23,6 +23,8 @@ for place in etc var; do
 done
 rm -rf /etc/systemd/system /etc/gantry /var/lib/gantry
 mkdir -p /etc/systemd/system
+# Searching /usr through hostfs is slow, so the agent gets a saved result.
+echo '{"startedAtMs":'$(date +%s)'000,"paths":[]}' > /run/gantry-private-files.json
 cd /run/units
 for target in ${targets}; do echo '[Unit]' > $target.target; done
 cp /lib/systemd/system/systemd-journald.service /lib/systemd/system/systemd-journald*.socket .

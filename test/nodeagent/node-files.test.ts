@@ -32,7 +32,10 @@ test('what ordinary users cannot read is found, down to the given depth', () => 
   }
   symlinkSync('private', join(root, 'link'));
   const found = (depth: number): string[] =>
-    findPrivatePaths([root, join(root, 'private'), join(root, 'missing')].map((path) => ({ path, depth })))
+    findPrivatePaths(
+      [],
+      [root, join(root, 'private'), join(root, 'missing')].map((path) => ({ path, depth })),
+    )
       .map((path) => relative(root, path))
       .sort();
   expect(found(2)).toEqual(['app/group.key', 'private', 'site.key']);

@@ -23,6 +23,7 @@ import { mountsBelow } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
 import { usualSecurity } from '../oci/config-json.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from '../oci/host-facts.ts';
+import type { PrivateFileScan } from '../oci/private-file-scan.ts';
 import { chosenSeccomp } from '../oci/seccomp-choice.ts';
 import { signalProcess } from '../process-id.ts';
 import {
@@ -52,6 +53,8 @@ export interface CriRuntimeOptions {
   /** Of an engine that is there: `unix:///run/containerd/containerd.sock`. Absent: a containerd of the node's own. */
   endpoint?: string;
   clock?: Clock;
+  /** The runtime stops it when it closes. Absent: only the places that node-files.ts searches are masked. */
+  privateFiles?: PrivateFileScan;
 }
 
 /** The engine does not tell of exits by itself. */
@@ -89,7 +92,7 @@ export class CriRuntime implements Runtime {
     const directory = this.#directory(spec.cid);
     await mkdir(directory, { recursive: true, mode: 0o711 });
     await mkdir(dirname(spec.logPath), { recursive: true, mode: 0o700 });
-    const host = withPrivatePaths(await this.#hostFacts(), spec.root);
+    const host = await withPrivatePaths(await this.#hostFacts(), spec.root, this.#options.privateFiles);
     const place = { host, directory: join(this.#options.rootDirectory, 'seccomp') };
     const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, place);
     if (seccomp && 'reason' in seccomp) return seccomp;
@@ -298,7 +301,7 @@ export class CriRuntime implements Runtime {
 
   async close(): Promise<void> {
     this.#closed.abort();
-    await Promise.all([this.#exits?.stop(), this.#images.close()]);
+    await Promise.all([this.#exits?.stop(), this.#images.close(), this.#options.privateFiles?.stop()]);
     this.#engine.close();
   }
 

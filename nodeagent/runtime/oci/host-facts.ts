@@ -4,6 +4,7 @@ import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
 import { limitsSwap } from '../../cgroup/group-files.ts';
 import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
+import type { PrivateFileScan } from './private-file-scan.ts';
 
 /** What this host allows; read once by the driver. */
 export interface HostFacts {
@@ -47,8 +48,13 @@ export async function readHostFacts(): Promise<HostFacts> {
 }
 
 /** For one container. Files come and go, so they are searched for again each time. */
-export function withPrivatePaths(host: HostFacts, root: ContainerRoot): HostFacts {
-  return root.from === 'host' ? { ...host, privatePaths: findPrivatePaths() } : host;
+export async function withPrivatePaths(
+  host: HostFacts,
+  root: ContainerRoot,
+  scan: PrivateFileScan | undefined,
+): Promise<HostFacts> {
+  if (root.from !== 'host') return host;
+  return { ...host, privatePaths: findPrivatePaths((await scan?.paths()) ?? []) };
 }
 
 function existing(path: string): Promise<string | undefined> {

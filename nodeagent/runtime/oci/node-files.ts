@@ -2,8 +2,8 @@
  * The files of the node that a container without an image sees, in the drivers oci and cri. Such a container usually runs as the
  * node's root, so file modes do not protect anything: what is private is either not mounted, or masked.
  */
-import { lstatSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { lstatSync, readdirSync, type Stats } from 'node:fs';
+import { dirname, join } from 'node:path';
 
 /** Mounted read-only at the same paths. Of /etc/ssl only the trust store: private keys are kept beside it. */
 export const hostMounts = [
@@ -25,8 +25,8 @@ export interface SearchRoot {
 }
 
 /**
- * Where administrators put keys and configuration within the mounts. The rest of /usr holds packaged software, and takes
- * seconds to search.
+ * Where administrators put keys and configuration within the mounts. The rest of /usr takes seconds to search,
+ * which private-file-scan.ts does in the background.
  */
 const searchRoots: readonly SearchRoot[] = [
   { path: '/usr', depth: 1 },
@@ -39,10 +39,36 @@ const searchRoots: readonly SearchRoot[] = [
 /**
  * Files and directories that an ordinary user of the node cannot read, without those inside such a directory. Synchronous: it runs
  * at each container start, and its few hundred system calls cost less than waiting for a thread.
+ * `scanned` are the paths that an earlier scan found; those that are still private are included.
  */
-export function findPrivatePaths(roots: readonly SearchRoot[] = searchRoots): string[] {
-  const found = [...new Set(roots.flatMap(({ path, depth }) => privatePathsIn(path, depth)))];
-  return found.filter((path) => !found.some((other) => other !== path && isAtOrBelow(path, other)));
+export function findPrivatePaths(
+  scanned: readonly string[],
+  roots: readonly SearchRoot[] = searchRoots,
+): string[] {
+  const found = new Set([
+    ...roots.flatMap(({ path, depth }) => privatePathsIn(path, depth)),
+    ...scanned.filter(isStillPrivate),
+  ]);
+  const isCovered = (path: string): boolean => path !== '/' && (found.has(path) || isCovered(dirname(path)));
+  return [...found].filter((path) => !isCovered(dirname(path)));
+}
+
+function isStillPrivate(path: string): boolean {
+  try {
+    return isPrivate(lstatSync(path));
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+}
+
+function isPrivate(stats: Stats): boolean {
+  const needed = stats.isDirectory() ? 0o005 : 0o004;
+  return (stats.mode & needed) !== needed;
+}
+
+function isMissing(error: unknown): boolean {
+  return ['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '');
 }
 
 function privatePathsIn(directory: string, depth: number): string[] {
@@ -51,8 +77,7 @@ function privatePathsIn(directory: string, depth: number): string[] {
     const path = join(directory, name);
     const stats = lstatSync(path, { throwIfNoEntry: false });
     if (!stats) return [];
-    const needed = stats.isDirectory() ? 0o005 : 0o004;
-    if ((stats.mode & needed) !== needed) return [path];
+    if (isPrivate(stats)) return [path];
     return stats.isDirectory() ? privatePathsIn(path, depth - 1) : [];
   });
 }
@@ -63,7 +88,7 @@ function entriesOf(directory: string): string[] {
     const entries = readdirSync(directory, { withFileTypes: true });
     return entries.filter((entry) => !entry.isSymbolicLink()).map(({ name }) => name);
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return [];
+    if (isMissing(error)) return [];
     throw error;
   }
 }

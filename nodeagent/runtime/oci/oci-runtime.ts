@@ -44,6 +44,7 @@ import { runcExec } from './exec-line.ts';
 import { ExecProcess } from './exec-process.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
+import type { PrivateFileScan } from './private-file-scan.ts';
 import { ProcessHolders } from './process-holders.ts';
 import { makeFiles, type RootPlaces } from './root-filesystem.ts';
 import { Runc } from './runc.ts';
@@ -58,6 +59,8 @@ export interface OciRuntimeOptions {
   seccompDirectory?: string;
   runc?: string;
   conmon?: string;
+  /** The runtime stops it when it closes. Absent: only the places that node-files.ts searches are masked. */
+  privateFiles?: PrivateFileScan;
 }
 
 /** Linux' number for it, which socat wants. */
@@ -69,7 +72,7 @@ const startTimeoutMs = 10_000;
 export class OciRuntime implements Runtime {
   readonly name = 'oci';
   readonly logRotation = 'reopen';
-  readonly #options: Required<OciRuntimeOptions>;
+  readonly #options: OciRuntimeOptions & { runc: string; conmon: string; seccompDirectory: string };
   readonly #runc: Runc;
   readonly #exits: ExitFiles;
   readonly #holders: ProcessHolders;
@@ -96,7 +99,7 @@ export class OciRuntime implements Runtime {
     const { root } = spec;
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
     const { mounts, ...files } = await makeFiles({ root, mounts: wanted }, places);
-    const host = withPrivatePaths(await this.#hostFacts(), spec.root);
+    const host = await withPrivatePaths(await this.#hostFacts(), spec.root, this.#options.privateFiles);
     const directory = this.#options.seccompDirectory;
     const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;
@@ -268,8 +271,8 @@ export class OciRuntime implements Runtime {
     return this.#exits.watch(listener);
   }
 
-  close(): Promise<void> {
-    return this.#exits.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#exits.close(), this.#options.privateFiles?.stop()]);
   }
 
   /** The way that needs a process: before `process.json` is written, and when the process is gone. */

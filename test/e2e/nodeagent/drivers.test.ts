@@ -1,7 +1,7 @@
 /** The contract of runtime drivers, on real containers and on plain processes. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -21,6 +21,7 @@ import { networkDirectory, unmountTaskNetworks } from '../../../nodeagent/networ
 import { CriRuntime } from '../../../nodeagent/runtime/cri/cri-runtime.ts';
 import { usualSecurity } from '../../../nodeagent/runtime/oci/config-json.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
+import { PrivateFileScan } from '../../../nodeagent/runtime/oci/private-file-scan.ts';
 import { identify, isRunning } from '../../../nodeagent/runtime/process-id.ts';
 import type {
   ContainerRoot,
@@ -55,8 +56,8 @@ describe.each([
   let count = 0;
 
   const place = { rootDirectory, runDirectory, imageDirectory: join(rootDirectory, 'images') };
-  const open = (): Runtime => {
-    const options = { ...place, cgroups, logger: silentLogger };
+  const open = (changes: { privateFiles?: PrivateFileScan } = {}): Runtime => {
+    const options = { ...place, cgroups, logger: silentLogger, ...changes };
     if (driver === 'cri') return new CriRuntime(options);
     return driver === 'oci' ? new OciRuntime(options) : new UnconfinedRuntime(options);
   };
@@ -224,6 +225,17 @@ describe.each([
     expect(isRunning(started)).toBe(false);
     expect(readdirSync(join(rootDirectory, isConfined ? 'c' : 'p'))).toEqual([]);
   });
+
+  if (driver === 'unconfined' && from === 'image')
+    it('removes the cgroups that runc made for a container that was killed', async () => {
+      const { cid } = await run('echo up; sleep 1000', {
+        cid: `${marker}-killed`,
+        logPath: logOf(`${marker}-killed`),
+      });
+      await eventually('it runs', async () => (await logText(cid)) === 'up\n');
+      await runtime.delete(cid);
+      expect(tracesOf(cid).filter((trace) => trace.startsWith('/sys/fs/cgroup'))).toEqual([]);
+    });
 
   if (driver === 'unconfined')
     it('has ended what it killed when the deletion is over', async () => {
@@ -497,6 +509,29 @@ describe.each([
     );
     await runtime.delete(cid);
   });
+
+  if (from === 'host')
+    it('hides the private files that the scan found deep in /usr', async () => {
+      const directory = `/usr/share/${marker}`;
+      const deep = join(directory, 'app/config');
+      mkdirSync(join(deep, 'keys'), { recursive: true });
+      onTestFinished(() => rmSync(directory, { recursive: true }));
+      const modes = { token: 0o600, 'keys/site': 0o644, public: 0o644 };
+      for (const [name, mode] of Object.entries(modes))
+        writeFileSync(join(deep, name), `${name}\n`, { mode });
+      chmodSync(join(deep, 'keys'), 0o700);
+      const resultFile = join(rootDirectory, 'private-files.json');
+      const scanning = open({
+        privateFiles: new PrivateFileScan({ directory, resultFile, logger: silentLogger }),
+      });
+      onTestFinished(() => scanning.close());
+      const spec = specOf(`cd ${deep}; cat token keys/site public 2>/dev/null`);
+      expect(await scanning.create(spec)).toBeUndefined();
+      await scanning.start(spec.cid);
+      await exitOf(spec.cid);
+      expect(await logText(spec.cid)).toBe('public\n');
+      await runtime.delete(spec.cid);
+    });
 
   it('joins the network that was made for its task, again after its end, and has a name there', async () => {
     const directory = networkDirectory(runDirectory);

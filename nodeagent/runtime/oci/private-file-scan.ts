@@ -1,0 +1,119 @@
+/**
+ * Searches all of /usr for files that an ordinary user cannot read. That takes a second or more, so it runs in the background,
+ * and a container start only checks the paths of the last result. The result is saved in /run, where a restarted agent and
+ * the other agents of the machine find it.
+ */
+import { randomUUID } from 'node:crypto';
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { type Clock, systemClock } from '../../../api/meta/clock.ts';
+import type { Logger } from '../../../api/meta/logger.ts';
+import { Loop } from '../../../api/meta/loop.ts';
+import { tryCommand } from '../../command.ts';
+
+export interface PrivateFileScanOptions {
+  logger: Logger;
+  clock?: Clock;
+  /** Default: /usr. */
+  directory?: string;
+  /** Must be in a directory that only root can write. */
+  resultFile?: string;
+}
+
+interface ScanResult {
+  startedAtMs: number;
+  paths: string[];
+}
+
+export const scanIntervalMs = 600_000;
+
+/** For `find`: the same modes as `isPrivate` in node-files.ts. */
+const privateModes = '( -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 )'.split(' ');
+
+export class PrivateFileScan {
+  readonly #options: Required<PrivateFileScanOptions>;
+  readonly #loop: Loop;
+  readonly #stopped = new AbortController();
+  #result: ScanResult | undefined;
+  #refreshing: Promise<ScanResult> | undefined;
+
+  constructor(options: PrivateFileScanOptions) {
+    const defaults = { clock: systemClock, directory: '/usr', resultFile: '/run/gantry-private-files.json' };
+    this.#options = { ...defaults, ...options };
+    const { clock, logger } = this.#options;
+    this.#loop = new Loop({
+      name: 'private-file-scan',
+      // A scan that takes longer than the interval must not run without a pause.
+      step: async () => Math.max(this.#remainingMs(await this.#refresh()), scanIntervalMs / 10),
+      intervalMs: scanIntervalMs,
+      backoff: { baseMs: 1000, maxMs: scanIntervalMs },
+      clock,
+      logger,
+    });
+  }
+
+  start(): this {
+    this.#loop.start();
+    return this;
+  }
+
+  stop(): Promise<void> {
+    this.#stopped.abort();
+    return this.#loop.stop();
+  }
+
+  /** Waits only until there is a first result. Throws when that scan fails, so that no container starts unmasked. */
+  async paths(): Promise<string[]> {
+    return (this.#result ?? (await this.#refresh())).paths;
+  }
+
+  #refresh(): Promise<ScanResult> {
+    this.#refreshing ??= this.#loadOrScan().finally(() => {
+      this.#refreshing = undefined;
+    });
+    return this.#refreshing;
+  }
+
+  async #loadOrScan(): Promise<ScanResult> {
+    const saved = await this.#load();
+    if (saved && this.#remainingMs(saved) > 0) this.#result = saved;
+    else {
+      this.#result = await this.#scan();
+      await this.#save(this.#result).catch((error: unknown) =>
+        this.#options.logger.warn({ err: error }, 'cannot save the list of private files'),
+      );
+    }
+    return this.#result;
+  }
+
+  /** Zero for a result from the future: the clock was set back, so its age is unknown. */
+  #remainingMs({ startedAtMs }: ScanResult): number {
+    const ageMs = this.#options.clock.now() - startedAtMs;
+    return ageMs < 0 ? 0 : scanIntervalMs - ageMs;
+  }
+
+  async #scan(): Promise<ScanResult> {
+    const { directory, clock } = this.#options;
+    const startedAtMs = clock.now();
+    const args = ['-H', directory, '-mindepth', '1', ...privateModes, '-prune', '-print0'];
+    const options = { timeoutMs: 0, signal: this.#stopped.signal };
+    const { exitCode, stdout, stderr } = await tryCommand('find', args, options);
+    // A package upgrade can remove files during the scan.
+    const problem = stderr.split('\n').find((line) => line && !line.endsWith('No such file or directory'));
+    const isComplete = exitCode === 0 || (exitCode === 1 && problem === undefined);
+    if (!isComplete) throw new Error(`cannot search ${directory} for private files: ${problem ?? stderr}`);
+    return { startedAtMs, paths: stdout.split('\0').filter((path) => path !== '') };
+  }
+
+  #load(): Promise<ScanResult | undefined> {
+    return readFile(this.#options.resultFile, 'utf8')
+      .then((text) => JSON.parse(text) as ScanResult)
+      .catch(() => undefined);
+  }
+
+  async #save(result: ScanResult): Promise<void> {
+    const { resultFile } = this.#options;
+    const temporary = `${resultFile}.${randomUUID()}`;
+    await writeFile(temporary, JSON.stringify(result), { mode: 0o600 });
+    await rename(temporary, resultFile);
+  }
+}
