@@ -91,6 +91,19 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('data'))).toBe('0/2 nodes are available: 2 without the volume of claim data');
   });
 
+  it('ignores the retained volume of a deleted claim of the same name', () => {
+    const { claims } = cell.state;
+    const current = volumeOf('data', 'n1');
+    const retained = { ...volumeOf('data', 'n2'), metadata: { name: 'pv-old' } };
+    retained.spec.claimRef = { namespace: 'default', name: 'data', uid: 'uid-of-deleted' };
+    claims.setClaim(claimOf('data', { volumeName: current.metadata.name }));
+    claims.setVolume(current);
+    claims.setVolume(retained);
+    expect(cell.answer(mounts('data'))).toBe('n1');
+    claims.setVolume(retained, true);
+    expect(cell.answer(mounts('data'))).toBe('n1');
+  });
+
   it('of a new one goes where there is room for it, and says how much is missing', () => {
     cell.state.claims.setClaim(claimOf('big', { resources: { requests: { storage: '8Gi' } } }));
     expect(cell.answer(mounts('big'))).toBe('n2');

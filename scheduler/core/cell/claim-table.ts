@@ -29,6 +29,7 @@ export type ChargeDisk = (node: string, bytes: number) => void;
 
 interface Use {
   node: string;
+  claimUid: string | undefined;
   tasks: number;
   /** Counted as taken for a volume nobody has seen yet. */
   bytes: number;
@@ -38,7 +39,7 @@ export class ClaimTable {
   readonly #charge: ChargeDisk;
   readonly #claims = new Map<string, PersistentVolumeClaim>();
   readonly #volumes = new Map<string, PersistentVolume>();
-  /** By the key of the claim they are for. */
+  /** By the key and uid of their claim: a retained volume still names a deleted claim, and a new claim can have that name. */
   readonly #bound = new Map<string, PersistentVolume>();
   readonly #provisioners = new Map<string, string>();
   /** Tasks that are placed, by claim. */
@@ -55,11 +56,10 @@ export class ClaimTable {
     if (metadata.deletionTimestamp !== undefined) return { problem: 'is being deleted' };
     const use = this.#uses.get(key);
     if (use && spec.accessModes.includes('ReadWriteOncePod')) return { problem: 'has a task already' };
-    const volume = this.#bound.get(key);
-    const isBound = volume?.spec.claimRef?.uid === metadata.uid;
-    const node = isBound ? volume && placeOf(volume) : use?.node;
+    const volume = this.#bound.get(boundKey(key, metadata.uid));
+    const node = volume ? placeOf(volume) : use?.node;
     if (node !== undefined) return { node };
-    if (isBound) return { problem: 'has a volume that no node can mount' };
+    if (volume) return { problem: 'has a volume that no node can mount' };
     if (spec.volumeName !== undefined) return { problem: 'waits for its volume' };
     const more = wantsMore(claim);
     if (more !== undefined) return { problem: more };
@@ -94,9 +94,10 @@ export class ClaimTable {
     this.#chargeFor(volume, 1);
     const key = claimKeyOf(volume);
     if (key === undefined) return undefined;
-    this.#bound.set(key, volume);
+    const uid = volume.spec.claimRef?.uid;
+    this.#bound.set(boundKey(key, uid), volume);
     const use = this.#uses.get(key);
-    if (use) this.#giveBack(use);
+    if (use && use.claimUid === uid) this.#giveBack(use);
     return key;
   }
 
@@ -104,7 +105,9 @@ export class ClaimTable {
     const { name } = volume.metadata;
     if (this.#volumes.delete(name)) this.#chargeFor(volume, -1);
     const key = claimKeyOf(volume);
-    if (key !== undefined && this.#bound.get(key)?.metadata.name === name) this.#bound.delete(key);
+    if (key === undefined) return undefined;
+    const bound = boundKey(key, volume.spec.claimRef?.uid);
+    if (this.#bound.get(bound)?.metadata.name === name) this.#bound.delete(bound);
     return key;
   }
 
@@ -126,7 +129,7 @@ export class ClaimTable {
   #firstUse(key: string, node: string): Use {
     const { bytes = 0 } = this.of(key);
     if (bytes > 0) this.#charge(node, bytes);
-    return { node, tasks: 0, bytes };
+    return { node, claimUid: this.#claims.get(key)?.metadata.uid, tasks: 0, bytes };
   }
 
   #giveBack(use: Use): void {
@@ -143,6 +146,10 @@ export class ClaimTable {
 
 function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string | undefined {
   return claimRef?.uid === undefined ? undefined : `${claimRef.namespace}/${claimRef.name}`;
+}
+
+function boundKey(claim: string, uid: string | undefined): string {
+  return `${claim}/${uid}`;
 }
 
 function placeOf(volume: PersistentVolume): string | undefined {
