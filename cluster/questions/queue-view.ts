@@ -1,20 +1,26 @@
 /** What the queue controller decides from, read from a live cluster. */
-import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
+import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Job, Namespace, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
+import { preexistingOf } from '../../controllers/queue/applicants.ts';
 import type { QueueView } from '../../controllers/queue/decide.ts';
 
 export async function readQueueView(client: Client): Promise<QueueView> {
-  const [queues, jobs, priorityClasses, tasks] = await Promise.all([
+  const [queues, jobs, priorityClasses, tasks, namespaces, unqueued] = await Promise.all([
     client.list(Queue),
     client.list(Job, { fieldSelector: 'spec.queue!=' }),
     client.list(PriorityClass),
     client.list(Task, { labelSelector: queueLabel }),
+    client.list(Namespace, { labelSelector: queueLabel }),
+    client.list(Task, { labelSelector: `!${queueLabel},!${jobNameLabel},!${frameworkLabel}` }),
   ]);
   return {
     queues: queues.items,
     jobs: jobs.items,
     priorityClasses: priorityClasses.items,
     tasks: tasks.items,
+    preexisting: preexistingOf(namespaces.items, (name) =>
+      unqueued.items.filter(({ metadata }) => metadata.namespace === name),
+    ),
   };
 }

@@ -4,7 +4,7 @@ import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/j
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { patientAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
-import { Framework, Job, type Queue, type Task } from '../../api/kinds/resources.ts';
+import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -118,6 +118,28 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
     const queue = task.metadata.labels?.[queueLabel];
     if (queue === undefined || !isOfFramework(task) || isTerminal(task.status.phase)) return [];
     return [{ queue, requests: taskRequests(task.spec) }];
+  });
+}
+
+/** A Pod or task without a job that has no queue label. In a namespace with a queue, it is older than the namespace's label or the upgrade. */
+export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
+  return (
+    spec.reservation === undefined &&
+    [queueLabel, jobNameLabel, frameworkLabel].every((name) => !(name in labels))
+  );
+}
+
+/** Such tasks count in the queue of their namespace until they end. The queue did not admit them, so it never deletes them. */
+export function preexistingOf(
+  namespaces: readonly Namespace[],
+  tasksIn: (namespace: string) => readonly Task[],
+): Leftover[] {
+  return namespaces.flatMap(({ metadata: { name, labels } }) => {
+    const queue = labels?.[queueLabel];
+    if (queue === undefined) return [];
+    return tasksIn(name)
+      .filter((task) => isUnqueued(task) && !isTerminal(task.status.phase))
+      .map(({ spec }) => ({ queue, requests: taskRequests(spec) }));
   });
 }
 

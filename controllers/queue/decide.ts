@@ -17,7 +17,7 @@ import {
 } from './applicants.ts';
 import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
-import { type Applicant, type Shares, shareOut } from './share-out.ts';
+import { type Applicant, type Leftover, type Shares, shareOut } from './share-out.ts';
 
 /** Of one decision after the other. */
 const maxTurns = 100;
@@ -29,6 +29,8 @@ export interface QueueView {
   priorityClasses: readonly PriorityClass[];
   /** Those in queues. */
   tasks: readonly Task[];
+  /** Tasks without a job that count in the queue of their namespace, but lack its label. */
+  preexisting?: readonly Leftover[];
 }
 
 export interface QueueDecision {
@@ -41,7 +43,13 @@ export interface QueueDecision {
   preempted: readonly Task[];
 }
 
-export function decideQueues({ queues, jobs, priorityClasses, tasks }: QueueView): QueueDecision[] {
+export function decideQueues({
+  queues,
+  jobs,
+  priorityClasses,
+  tasks,
+  preexisting = [],
+}: QueueView): QueueDecision[] {
   const priorities = new Map(priorityClasses.map(({ metadata, value }) => [metadata.name, value]));
   const usual = priorityClasses.find(({ globalDefault }) => globalDefault)?.metadata.name;
   const priorityOf = (name = usual ?? defaultPriorityClassName): number => priorities.get(name) ?? 0;
@@ -53,7 +61,7 @@ export function decideQueues({ queues, jobs, priorityClasses, tasks }: QueueView
   const all = [...applicants, ...standalone].map(({ applicant }) => applicant);
   for (const { task, applicant } of standalone)
     if (applicant.held === 0) applicant.priority = Math.min(applicant.priority, lowestUser(task, all));
-  const shares = sharesOf(inOrder.map(termsOf), all, { jobs, tasks });
+  const shares = sharesOf(inOrder.map(termsOf), all, { jobs, tasks, preexisting });
   const countOf = ({ uid }: Applicant): number => shares.tasks.get(uid) ?? 0;
   return inOrder.map((queue) => {
     const own = applicants.filter(({ applicant }) => applicant.queue === queue.metadata.name);
@@ -93,9 +101,9 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
 function sharesOf(
   queues: readonly QueueTerms[],
   applicants: readonly Applicant[],
-  { jobs, tasks }: Pick<QueueView, 'jobs' | 'tasks'>,
+  { jobs, tasks, preexisting }: Required<Pick<QueueView, 'jobs' | 'tasks' | 'preexisting'>>,
 ): Shares {
-  const launched = launchedOf(tasks);
+  const launched = [...launchedOf(tasks), ...preexisting];
   const competing = new Map(applicants.map((applicant) => [applicant.uid, applicant]));
   const covered = new Map<Applicant, number>();
   const keptUnits: Task[] = [];

@@ -11,7 +11,15 @@ import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jo
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
-import { Framework, Job, PriorityClass, Queue, type Resource, Task } from '../../api/kinds/resources.ts';
+import {
+  Framework,
+  Job,
+  Namespace,
+  PriorityClass,
+  Queue,
+  type Resource,
+  Task,
+} from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
@@ -19,7 +27,7 @@ import type { Write } from '../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
-import { isOfFramework } from './applicants.ts';
+import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
 
 /** One decision for all queues: one key. */
@@ -28,6 +36,8 @@ const all = (): string[] => ['queues'];
 const gatherMs = 50;
 /** Of tasks, by the queue of their job. */
 const queueIndex = 'queue';
+/** Of tasks without a job or a queue label, by namespace. */
+const unqueuedIndex = 'unqueued';
 /** A transaction takes a hundred writes, and one is the queue's. */
 const changesPerWrite = 99;
 
@@ -41,6 +51,13 @@ const whenTaskCounts: Predicate<Task> = (change) =>
     (change.type === 'updated'
       ? !isDeepStrictEqual(taskFactsOf(change.old), taskFactsOf(change.object))
       : isStandalone(change.object)));
+
+const whenUnqueuedChanges: Predicate<Task> = (change) => {
+  if (change.type !== 'updated') return isUnqueued(change.object);
+  const loadOf = (task: Task): unknown =>
+    isUnqueued(task) && !isTerminal(task.status.phase) && taskRequests(task.spec);
+  return !isDeepStrictEqual(loadOf(change.old), loadOf(change.object));
+};
 
 /** Of the tasks of a job, the job's status says when they have ended. */
 function taskFactsOf(task: Task): unknown {
@@ -57,8 +74,10 @@ export const queueController = controller(Queue)
   .when(() => false)
   .watches(Queue, all)
   .watches(Job, all, whenItCounts)
-  .watches(Task, all, whenTaskCounts)
+  .watches(Task, all, (change) => whenTaskCounts(change) || whenUnqueuedChanges(change))
+  .watches(Namespace, all)
   .index(Task, queueIndex, byLabel(queueLabel))
+  .index(Task, unqueuedIndex, (task) => (isUnqueued(task) ? [task.metadata.namespace ?? ''] : []))
   .reads(PriorityClass)
   .options({ name: 'queue', concurrency: 1, gatherMs })
   .reconcileKey((_key, context) => reconcileQueues(context));
@@ -77,11 +96,15 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   const priorityClasses = cache(PriorityClass).list();
   const tasksIn = (queues: readonly Queue[]): Task[] =>
     queues.flatMap(({ metadata }) => cache(Task).by(queueIndex, metadata.name));
+  const preexisting = preexistingOf(cache(Namespace).list(), (name) => cache(Task).by(unqueuedIndex, name));
   const cached = cache(Queue).list();
   const jobs = cache(Job)
     .list()
     .filter(({ spec }) => spec.queue !== undefined);
-  if (!decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached) }).some(isNews)) return;
+  if (
+    !decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached), preexisting }).some(isNews)
+  )
+    return;
   // First the queues: whatever was given since then is known by them.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
@@ -91,7 +114,7 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     // The cache may not know of the last ones that were released.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
-  const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks }).filter(isNews);
+  const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(isNews);
   // What is reserved for some is taken from others before.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {

@@ -196,3 +196,18 @@ test('a ResourceQuota counts units and tasks without a job together', async () =
   });
   await expect(createTask('a', 'more', '1')).rejects.toThrow(/exceeded quota/);
 });
+
+test('a task without the queue label counts until it ends, and is not deleted above the limit', async () => {
+  await client.create(Queue, { metadata: { name: 'a' }, spec: { limit: { cpu: '1' } } });
+  await client.create(Namespace, { metadata: { name: 'a' } });
+  await createTask('a', 'old', '2');
+  expect(await placed('a')).toEqual(['old']);
+  const body = { metadata: { labels: { 'gantry.dev/queue': 'a' } } };
+  await client.patch(Namespace, { name: 'a' }, { type: 'merge', body });
+  expect(await placed('a')).toEqual(['old']);
+  expect((await statusOf('a')).used).toMatchObject({ cpu: '2' });
+  await createTask('a', 'new', '1');
+  expect(await placed('a')).toEqual(['old']);
+  await end('a', 'old');
+  expect(await placed('a')).toEqual(['new']);
+});
