@@ -46,9 +46,22 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
     for (const autoscaler of await autoscalersOf(client, { group, kind, namespace, name }))
       context.io.out(`${autoscalerLines(autoscaler, context.clock.now()).join('\n  ')}\n\n`);
   const job = kind === Job.kind ? await jobNamed(name, session) : undefined;
+  const condition = job && conditionOf(job.status.conditions, 'ReplicaFailure');
+  const replicaFailure = condition?.status === 'True' ? (condition.message ?? condition.reason) : undefined;
+  const failure = replicaFailure === undefined ? {} : { replicaFailure };
+  if (job && replicaFailure !== undefined) {
+    const { replicas = 0, pending = 0 } = job.status;
+    const isOnlyCause =
+      replicas + pending === 0 && conditionOf(job.status.conditions, 'Admitted')?.status !== 'False';
+    const message = `cannot create or update its tasks: ${replicaFailure}`;
+    if (output === undefined) context.io.out(`job ${keyOf(job)} ${message}\n${isOnlyCause ? '' : '\n'}`);
+    else if (isOnlyCause)
+      context.io.out(`${JSON.stringify({ job: keyOf(job), message, ...failure }, undefined, 4)}\n`);
+    if (isOnlyCause) return 0;
+  }
   if (job && conditionOf(job.status.conditions, 'Admitted')?.status === 'False') {
     const { whyQueued } = await context.localCluster();
-    return whyQueued({ client, job: job.metadata, json: output === 'json' }, context.io);
+    return whyQueued({ client, job: job.metadata, json: output === 'json', ...failure }, context.io);
   }
   const size = job && output === undefined ? sizeText(job) : undefined;
   if (size !== undefined) context.io.out(`${size}\n\n`);
@@ -56,13 +69,14 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
     const lines = scaleLines(job, systemClock.now());
     const isAll = (job.status.pending ?? 0) + (job.status.unknown ?? 0) === 0;
     if (output === undefined) context.io.out(`job ${keyOf(job)} has ${lines.join('\n  ')}\n`);
-    else if (isAll) context.io.out(`${JSON.stringify({ job: keyOf(job), message: lines }, undefined, 4)}\n`);
+    else if (isAll)
+      context.io.out(`${JSON.stringify({ job: keyOf(job), message: lines, ...failure }, undefined, 4)}\n`);
     if (isAll) return 0;
   }
   // `task NAME` means `task/NAME`.
   const task = { namespace, name: await taskNamed(args.join('/'), session, phases) };
   const { why: answer } = await context.localCluster();
-  return answer({ client, task, json: output === 'json', ...scheduler }, context.io);
+  return answer({ client, task, json: output === 'json', ...failure, ...scheduler }, context.io);
 };
 
 /** Without a kind, unless it is `TYPE/NAME` or `TYPE NAME`. */

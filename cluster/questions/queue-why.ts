@@ -13,10 +13,12 @@ export interface QueueWhyOptions {
   client: Client;
   job: ObjectKey;
   json: boolean;
+  /** The message of the job's ReplicaFailure condition, for the JSON output. */
+  replicaFailure?: string;
 }
 
 export async function whyQueued(
-  { client, job: key, json }: QueueWhyOptions,
+  { client, job: key, json, replicaFailure }: QueueWhyOptions,
   output: Output,
 ): Promise<number> {
   const job = await client.get(Job, key);
@@ -24,7 +26,7 @@ export async function whyQueued(
   const said = conditionOf(job.status.conditions, 'Admitted')?.message ?? '';
   const { message, ideas } = view ? whyWaiting(view, job) : { message: said, ideas: [] };
   if (json) {
-    output.out(`${JSON.stringify({ job: keyOf(job), message, ideas }, undefined, 4)}\n`);
+    output.out(`${JSON.stringify({ job: keyOf(job), message, replicaFailure, ideas }, undefined, 4)}\n`);
     return 0;
   }
   output.out(`job ${keyOf(job)} waits: ${message}\n`);

@@ -38,18 +38,22 @@ export interface WhyOptions extends ProfileFlags {
   client: Client;
   task: ObjectKey;
   json: boolean;
+  /** The message of the ReplicaFailure condition of the task's job, for the JSON output. */
+  replicaFailure?: string;
 }
 
 /** Gives exit code 0: also of a task that fits nowhere the answer is an answer. */
 export async function why(options: WhyOptions, output: Output): Promise<number> {
-  const { client, task: key, json } = options;
+  const { client, task: key, json, replicaFailure } = options;
   const task = await client.get(Task, key);
   const { phase } = task.status;
   const read = isTerminal(phase) ? undefined : await ifReadable(readLiveCell(client), output);
   if (!read) {
     const cause = whyNotRunning(task.status);
     const message = `is ${isTerminal(phase) ? 'over: ' : ''}${phase}${cause === undefined ? '' : `: ${cause}`}`;
-    output.out(json ? asJson({ task: keyOf(task), message }) : `task ${keyOf(task)} ${message}\n`);
+    output.out(
+      json ? asJson({ task: keyOf(task), message, replicaFailure }) : `task ${keyOf(task)} ${message}\n`,
+    );
     return 0;
   }
   const { schedulerName } = task.spec;
@@ -61,7 +65,13 @@ export async function why(options: WhyOptions, output: Output): Promise<number> 
     const leaving = whyLeaving(task, read, systemClock.now());
     output.out(
       json
-        ? asJson({ task: keyOf(task), node: task.spec.nodeName, ...(leaving ? { leaving } : {}), nodes })
+        ? asJson({
+            task: keyOf(task),
+            replicaFailure,
+            node: task.spec.nodeName,
+            ...(leaving ? { leaving } : {}),
+            nodes,
+          })
         : `${leaving ? `task ${keyOf(task)} ${leaving}\n` : ''}${boundText(task, nodes)}`,
     );
     return 0;
@@ -82,7 +92,16 @@ export async function why(options: WhyOptions, output: Output): Promise<number> 
   const reservation = answer.fits ? undefined : whyNoUnit(cell, task);
   output.out(
     json
-      ? asJson({ task: keyOf(task), message, reservation, pools, ...answer, outlook, together })
+      ? asJson({
+          task: keyOf(task),
+          message,
+          replicaFailure,
+          reservation,
+          pools,
+          ...answer,
+          outlook,
+          together,
+        })
       : whyText(task, answer, { message, reservation, pools, outlook }),
   );
   return 0;

@@ -1,7 +1,8 @@
 /** Queues as the command line shows them: what a manifest would get, and why a job waits. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Job, Node } from '../../api/kinds/resources.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 const manifest = readFileSync('manifests/16-queues.yaml', 'utf8');
@@ -42,4 +43,27 @@ test('why explains a job that its queue does not let in', async () => {
     /^job default\/checkout waits: queue web lets in 5 of its tasks, 0 of the cpu 1 that all queues share is left/,
   );
   expect(out).toMatch(/if job default\/training ended +8 tasks/);
+});
+
+test('why reports that tasks of a job are refused, with or without a pending task', async () => {
+  const { client } = line.cluster;
+  const spec = { containers: [{ name: 'main', command: ['true'] }] };
+  const key = { namespace: 'default', name: 'refused' };
+  await client.create(Job, { metadata: key, spec: { template: { spec } } });
+  const message = 'no PriorityClass "urgent"';
+  const lastTransitionTime = '2030-01-01T00:00:00Z';
+  const conditions = [{ type: 'ReplicaFailure', status: 'True', message, lastTransitionTime }];
+  const report = (status: object): Promise<Job> =>
+    client.patch(Job, key, { type: 'merge', body: { status } }, { subresource: 'status' });
+  await report({ conditions });
+  const text = `job default/refused cannot create or update its tasks: ${message}\n`;
+  expect(await line.gantry('why job/refused')).toMatchObject({ code: 0, out: text });
+  const metadata = { ...key, name: 'refused-0-0', labels: { [jobNameLabel]: 'refused' } };
+  await client.create(Task, { metadata, spec });
+  await report({ pending: 1 });
+  expect((await line.gantry('why job/refused')).out).toContain(`${text}\ntask default/refused-0-0`);
+  expect(JSON.parse((await line.gantry('why job/refused -o json')).out)).toMatchObject({
+    task: 'default/refused-0-0',
+    replicaFailure: message,
+  });
 });
