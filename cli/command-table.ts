@@ -335,6 +335,10 @@ const mesosRow: CommandRow = {
     },
     { flags: '--acls <file>', description: "which principals may use which roles, in Mesos' format" },
     {
+      flags: '--operators <principals>',
+      description: 'principals that may see all frameworks and change agents (comma-separated)',
+    },
+    {
       flags: '--advertise <host>',
       description: 'by which schedulers and other masters know it (default: the address it listens on)',
     },

@@ -30,6 +30,10 @@ const flags = new Command(component)
   .option('--credentials <file>', "principals and secrets of schedulers, in Mesos' format")
   .option('--trust-loopback', 'without credentials, also serve tasks and other users on this machine')
   .option('--acls <file>', "which principals may use which roles, in Mesos' format")
+  .option(
+    '--operators <principals>',
+    'principals that may see all frameworks and change agents (comma-separated)',
+  )
   .option('--namespace <name>', 'where frameworks and their tasks are made', defaultNamespace)
   .option('--region <name>', 'where it is: nodes elsewhere are offered to frameworks that ask for them')
   .option('--identity <id>', 'as a candidate for the Lease; default: a new one')

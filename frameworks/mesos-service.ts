@@ -16,6 +16,7 @@ import { Cell } from './master/cell.ts';
 import { Master } from './master/master.ts';
 import { missedEnds, toldUntilAnnotation } from './master/missed-ends.ts';
 import { answerFiles, filePaths } from './operator/files-endpoint.ts';
+import { type MasterView, viewFor } from './operator/master-view.ts';
 import { answerOlder, olderPaths } from './operator/older-endpoints.ts';
 import { answerOperator } from './operator/operator-endpoint.ts';
 
@@ -30,7 +31,9 @@ export interface MesosServiceOptions {
   region?: string;
   /** Default: everybody may use any. */
   mayUseRole?: RoleAccess;
-  /** Where frameworks are made. */
+  /** Principals that may see all frameworks and change agents. Default: none. */
+  operators?: readonly string[];
+  /** The master ignores frameworks in other namespaces. */
   namespace: string;
   /** Where schedulers reach this one: host and port. */
   address: { hostname: string; port: number };
@@ -39,11 +42,12 @@ export interface MesosServiceOptions {
 /** Twice as long as for others: with the lease, a master that is only busy would lose every scheduler that listens. */
 const leaseTimes = { leaseDurationMs: 30_000, renewDeadlineMs: 20_000 };
 
-type Endpoint = (request: MesosRequest, master: Master) => Promise<MesosAnswer> | MesosAnswer;
+const schedulerPath = '/api/v1/scheduler';
+
+type Endpoint = (request: MesosRequest, master: MasterView) => Promise<MesosAnswer> | MesosAnswer;
 
 /** By path. Each is also there below /master, as with Mesos. */
-const endpoints: Readonly<Record<string, Endpoint | undefined>> = {
-  '/api/v1/scheduler': answerScheduler,
+const operatorEndpoints: Readonly<Record<string, Endpoint | undefined>> = {
   '/api/v1': answerOperator,
   '/api/v1/': answerOperator,
   ...Object.fromEntries(olderPaths.map((path) => [path, answerOlder])),
@@ -99,9 +103,13 @@ export class MesosService {
     const path = request.path.replace(/^\/master(?=\/)/, '');
     if (path === '/redirect') return this.#showLeader('');
     if (path === '/health') return { status: this.#leaderAddress ? 200 : 503 };
-    const endpoint = Object.hasOwn(endpoints, path) ? endpoints[path] : undefined;
-    if (!endpoint) throw new Refusal(404, `there is nothing at ${request.path}`);
-    if (this.#master && this.#election.isLeader) return endpoint({ ...request, path }, this.#master);
+    const endpoint = Object.hasOwn(operatorEndpoints, path) ? operatorEndpoints[path] : undefined;
+    if (!endpoint && path !== schedulerPath) throw new Refusal(404, `there is nothing at ${request.path}`);
+    if (this.#master && this.#election.isLeader) {
+      if (!endpoint) return answerScheduler(request, this.#master);
+      const { operators = [] } = this.#options;
+      return endpoint({ ...request, path }, viewFor(this.#master, request.principal, operators));
+    }
     if (this.#election.isLeader) throw new Refusal(503, 'Master has not finished recovery');
     return this.#showLeader(request.path);
   }

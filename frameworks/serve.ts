@@ -26,6 +26,8 @@ export interface MesosFlags {
   trustLoopback?: boolean;
   /** Which principals may use which roles; default: each any. */
   acls?: string;
+  /** Comma-separated principals that may see all frameworks and change agents. */
+  operators?: string;
   identity?: string;
   /** Nodes of others are offered only to frameworks that are REGION_AWARE; default: all nodes are of one. */
   region?: string;
@@ -59,6 +61,13 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
       'BadRequest',
       '--trust-loopback has no effect with --credentials: give only one of them',
     );
+  const operators = options.operators?.split(',').map((name) => name.trim()) ?? [];
+  const unknown = operators.find((name) => !credentials?.has(name));
+  if (unknown !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `--operators: principal ${JSON.stringify(unknown)} has no secret; add it to the file given with --credentials`,
+    );
   let service: MesosService | undefined;
   const server = await listen({
     host,
@@ -74,6 +83,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
   service = new MesosService({
     ...{ client, logger, namespace, identity, address, ...(region === undefined ? {} : { region }) },
     ...(mayUseRole ? { mayUseRole } : {}),
+    operators,
     clock: systemClock,
     random: systemRandom,
   });

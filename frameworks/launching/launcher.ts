@@ -18,6 +18,7 @@ import { isSettled } from '../master/acknowledged.ts';
 import { Batches } from '../master/batches.ts';
 import type { Cell } from '../master/cell.ts';
 import { droppedReason } from '../master/task-reports.ts';
+import { trustedTask } from '../master/trusted-objects.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { Launch } from './launches.ts';
 import { QueuedTasks } from './queued-tasks.ts';
@@ -91,7 +92,8 @@ export class Launcher {
     const unbound: Task[] = [];
     for (const [key, launch] of [...this.#open]) {
       if (launch && this.#underWay.has(launch)) continue;
-      const task = await findTask(client, key);
+      const found = await findTask(client, key);
+      const task = found && trustedTask(found, cell.namespace);
       if (task && isUnbound(task)) {
         unbound.push(task);
         continue;
@@ -127,7 +129,7 @@ export class Launcher {
 
   async #make(launches: readonly Launch[]): Promise<Task[]> {
     const { cell, onRefused } = this.#options;
-    await Promise.all(launches.map((launch) => this.#makeWay(keyOfDraft(launch))));
+    await Promise.all(launches.map((launch) => this.#makeWay(launch)));
     const results = await this.#createAll(launches.map(({ draft }) => draft));
     return launches.flatMap((launch, at) => {
       const result = results[at]!;
@@ -157,9 +159,10 @@ export class Launcher {
   }
 
   /** An id may be used again once everybody knows that the task before has ended. */
-  async #makeWay(key: string): Promise<void> {
+  async #makeWay(launch: Launch): Promise<void> {
+    const key = keyOfDraft(launch);
     const before = this.#options.cell.tasks.cache.get(key);
-    if (!before || !isSettled(before)) return;
+    if (!before || originOf(before)?.framework !== launch.framework || !isSettled(before)) return;
     const preconditions = { uid: before.metadata.uid };
     try {
       await this.#options.client.delete(Task, objectKey(key), { gracePeriodSeconds: 0, preconditions });

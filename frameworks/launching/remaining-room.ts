@@ -4,7 +4,12 @@ import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
 import { covers, type OfferedRoom } from '../allocator/offered-room.ts';
 import { haveAll, textOf, withoutPorts } from '../port-ranges.ts';
-import { reservedResources, roomOfResources, wordsOf } from '../reservations/reserved-room.ts';
+import {
+  invalidResource,
+  reservedResources,
+  roomOfResources,
+  wordsOf,
+} from '../reservations/reserved-room.ts';
 
 export class RemainingRoom {
   readonly #amounts: ResourceAmounts = {};
@@ -17,6 +22,8 @@ export class RemainingRoom {
 
   /** Sets aside what a task asks for; gives Mesos' words when that is more than there is, and then takes nothing. */
   take(resources: readonly Resource[]): string | undefined {
+    const invalid = invalidResource(resources);
+    if (invalid !== undefined) return invalid;
     const [wanted, ports] = [roomOfResources(resources), portsOf(resources)];
     if (!haveAll(this.#ports, ports) || !covers(this.#amounts, wanted))
       return `uses more resources ${describe(wanted, ports)} than available ${describe(this.#amounts, this.#ports)}`;

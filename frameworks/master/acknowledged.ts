@@ -7,7 +7,7 @@ import type { Client, Write } from '../../client/client.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Batches } from './batches.ts';
 
-const acknowledgedAnnotation = 'gantry.dev/mesos-acknowledged';
+export const acknowledgedAnnotation = 'gantry.dev/mesos-acknowledged';
 
 export function acknowledgedIn({ metadata }: Task): ReadonlySet<string> {
   const text = metadata.annotations?.[acknowledgedAnnotation];

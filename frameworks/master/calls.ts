@@ -123,7 +123,9 @@ async function accept(
     node,
     role: first.role,
     room: new RemainingRoom(rooms),
-    executors: new Executors(cell.executorsOf(session.framework)),
+    executors: new Executors(cell.executorsOf(session.framework), (name) =>
+      cell.isNameOfAnother(session.framework, name),
+    ),
     isTaken: (taskId) => isTaken(context, session, taskId),
   });
   for (const { infos, error } of refused) {

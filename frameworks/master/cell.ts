@@ -14,12 +14,15 @@ import { Informer } from '../../client/informer.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
 import { keptIn, unusedRoom } from '../reservations/kept-room.ts';
 import { originOf } from '../tasks/origin.ts';
+import { trustedReservation, trustedTask } from './trusted-objects.ts';
 
 export interface CellOptions {
   client: Client;
   clock: Clock;
   random: Random;
   logger: Logger;
+  /** Of the master's frameworks, their tasks and their Reservations. */
+  namespace: string;
 }
 
 const byNode = 'node';
@@ -29,12 +32,14 @@ const byExecutorOf = 'executorOf';
 const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
   [byNode]: nodesOf,
   [byMesosId]: mesosIds,
-  [byExecutorOf]: (task) => (task.spec.executorOf ? [everyone, controllerOf(task)?.uid ?? ''] : []),
+  [byExecutorOf]: (task) =>
+    task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
 };
 /** In place of a framework: all of them. */
 const everyone = '*';
 
 export class Cell {
+  readonly namespace: string;
   readonly frameworks: Informer<Framework>;
   readonly tasks: Informer<Task>;
   readonly nodes: Informer<Node>;
@@ -43,12 +48,21 @@ export class Cell {
   /** Tasks as they were written, until the watch tells of them. */
   readonly #written = new ObjectCache<Task>();
 
-  constructor(options: CellOptions) {
-    this.frameworks = new Informer({ ...options, resource: Framework });
-    this.tasks = new Informer({ ...options, resource: Task });
+  constructor({ namespace, ...options }: CellOptions) {
+    this.namespace = namespace;
+    this.frameworks = new Informer({ ...options, resource: Framework, scope: { namespace } });
+    this.tasks = new Informer({
+      ...options,
+      resource: Task,
+      transform: (task) => trustedTask(task, namespace),
+    });
     this.nodes = new Informer({ ...options, resource: Node });
     this.queues = new Informer({ ...options, resource: Queue });
-    this.reservations = new Informer({ ...options, resource: Reservation });
+    this.reservations = new Informer({
+      ...options,
+      resource: Reservation,
+      transform: (reservation) => trustedReservation(reservation, namespace),
+    });
     this.reservations.addIndex(byNode, (reservation) => [keptIn(reservation)?.agent ?? []].flat());
     this.frameworks.addIndex(byUid, ({ metadata }) => [metadata.uid ?? '']);
     for (const [name, valuesOf] of Object.entries(indexes)) {
@@ -111,6 +125,13 @@ export class Cell {
   /** By the id that the framework gave it. */
   task(framework: string, taskId: string): Task | undefined {
     return this.#find((tasks) => tasks.by(byMesosId, mesosId(framework, taskId)))[0];
+  }
+
+  /** Names of tasks are not unique across frameworks: `a` with ID `b-c` has the name of `a-b` with ID `c`. */
+  isNameOfAnother(framework: Framework, name: string): boolean {
+    const key = `${this.namespace}/${name}`;
+    const task = this.#written.get(key) ?? this.tasks.cache.get(key);
+    return task !== undefined && controllerOf(task)?.uid !== framework.metadata.uid;
   }
 
   /** What was written goes before what was seen. */

@@ -8,9 +8,11 @@ import type { SchedulerCall, SchedulerEvent, Value } from '../../client/mesos/me
 import { objectPath } from '../../client/resource-path.ts';
 import { executorName } from '../tasks/executor-draft.ts';
 import { originOf } from '../tasks/origin.ts';
+import type { Cell } from './cell.ts';
 import type { Session } from './session.ts';
 
 interface Context {
+  cell: Cell;
   client: Client;
 }
 
@@ -21,13 +23,15 @@ interface Address {
 
 /** Its node asks it to end its tasks and itself. */
 export async function shutDownExecutor(
-  { client }: Context,
+  { cell, client }: Context,
   { framework }: Session,
   { shutdown }: SchedulerCall,
 ): Promise<void> {
-  if (!shutdown) return;
+  const executor = shutdown && ownExecutor(cell, framework, shutdown);
+  if (!executor) return;
+  const { namespace, name, uid } = executor.metadata;
   try {
-    await client.delete(Task, keyOf(framework, shutdown));
+    await client.delete(Task, { namespace, name }, { preconditions: { uid } });
   } catch (error) {
     if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
   }
@@ -35,21 +39,27 @@ export async function shutDownExecutor(
 
 /** Nobody promises that it arrives. */
 export async function sendToExecutor(
-  { client }: Context,
+  { cell, client }: Context,
   { framework }: Session,
   { message }: SchedulerCall,
 ): Promise<void> {
-  if (!message) return;
-  await client.raw(messagesPath(keyOf(framework, message)), { method: 'POST', body: { data: message.data } });
+  const executor = message && ownExecutor(cell, framework, message);
+  if (!executor) return;
+  await client.raw(messagesPath(executor.metadata), { method: 'POST', body: { data: message.data } });
 }
 
 export function messagesPath({ namespace = '', name }: { namespace?: string; name: string }): string {
   return objectPath(Task, { namespace, name }, 'messages');
 }
 
-function keyOf(framework: Session['framework'], { executor_id, agent_id }: Address) {
-  const { namespace = '' } = framework.metadata;
-  return { namespace, name: executorName(framework, executor_id.value, agent_id.value) };
+/** A task of another framework can have the name that follows from the address. */
+function ownExecutor(
+  cell: Cell,
+  framework: Session['framework'],
+  { executor_id, agent_id }: Address,
+): Task | undefined {
+  const name = executorName(framework, executor_id.value, agent_id.value);
+  return cell.executorsOf(framework).find(({ metadata }) => metadata.name === name);
 }
 
 /** Told once, of an executor that has ended. */

@@ -6,6 +6,7 @@ import type { Draft } from '../../client/client.ts';
 import type { ExecutorInfo, TaskInfo } from '../../client/mesos/messages.ts';
 import type { RemainingRoom } from '../launching/remaining-room.ts';
 import { onReserved } from '../reservations/kept-room.ts';
+import { invalidResource } from '../reservations/reserved-room.ts';
 import { executorDraft, executorName, handedDraft } from '../tasks/executor-draft.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
 
@@ -23,9 +24,11 @@ export interface Part {
 export class Executors {
   /** By the names of their tasks: their ExecutorInfos. */
   readonly #known: Map<string, ExecutorInfo>;
+  readonly #isNameOfAnother: (name: string) => boolean;
 
   /** `tasks`: those of the framework that are executors. */
-  constructor(tasks: readonly Task[]) {
+  constructor(tasks: readonly Task[], isNameOfAnother: (name: string) => boolean) {
+    this.#isNameOfAnother = isNameOfAnother;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));
     this.#known = new Map(
       live.map(({ metadata, spec }) => [metadata.name, JSON.parse(spec.executorOf!.info)]),
@@ -37,6 +40,15 @@ export class Executors {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
+    // Tasks refer to their executor by name.
+    if (this.#isNameOfAnother(name))
+      throw new LaunchError(
+        `ExecutorID ${executor.executor_id.value} gives the task name ${name}, which is in use outside this framework; choose another ID`,
+        reason,
+      );
+    const resources = [executor, ...infos].flatMap(({ resources = [] }) => resources);
+    const invalid = invalidResource(resources);
+    if (invalid !== undefined) throw new LaunchError(`Task ${invalid}`, reason);
     const known = this.#known.get(name);
     if (known && !isSame(known, executor))
       throw new LaunchError(

@@ -18,7 +18,6 @@ export interface FrameworksOptions {
   cell: Cell;
   client: Client;
   clock: Clock;
-  /** Where new ones are. */
   namespace: string;
   isListening: (framework: string) => boolean;
   /** Default: everybody may use any. */
@@ -55,7 +54,7 @@ export class Frameworks {
     const known = await this.#find(info.id.value);
     if (!known || known.metadata.deletionTimestamp !== undefined)
       throw new ApiError('Gone', 'Framework has been removed');
-    if (principal !== undefined && (known.spec.principal ?? principal) !== principal)
+    if (principal !== undefined && known.spec.principal !== principal)
       throw new ApiError('Forbidden', `Framework is not authorized to use the id of another principal`);
     return this.#options.client.patch(Framework, known.metadata, {
       type: 'merge',
@@ -101,7 +100,7 @@ export class Frameworks {
   async #find(uid: string): Promise<Framework | undefined> {
     const known = this.#options.cell.framework(uid);
     if (known) return known;
-    const { items } = await this.#options.client.list(Framework);
+    const { items } = await this.#options.client.list(Framework, { namespace: this.#options.namespace });
     return items.find(({ metadata }) => metadata.uid === uid);
   }
 

@@ -8,6 +8,7 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { Cell } from './cell.ts';
+import { trustedTask } from './trusted-objects.ts';
 
 /** On the lease: a version of tasks. */
 export const toldUntilAnnotation = 'gantry.dev/mesos-told-until';
@@ -24,9 +25,11 @@ export async function missedEnds(
   const missed: Task[] = [];
   try {
     for await (const event of client.watch(Task, { resourceVersion, timeoutSeconds })) {
-      if (event.type !== 'DELETED' || !originOf(event.object)) continue;
-      const now = cell.tasks.cache.get(keyOf(event.object));
-      if (now?.metadata.uid !== event.object.metadata.uid) missed.push(event.object);
+      if (event.type !== 'DELETED') continue;
+      const task = trustedTask(event.object, cell.namespace);
+      if (!originOf(task)) continue;
+      const now = cell.tasks.cache.get(keyOf(task));
+      if (now?.metadata.uid !== task.metadata.uid) missed.push(task);
     }
   } catch (error) {
     if (!hasReason(error, 'Expired', 'Gone')) throw error;

@@ -2,7 +2,6 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { Refusal } from '../http/answer.ts';
 import type { MachineId } from '../maintenance.ts';
-import type { Master } from '../master/master.ts';
 import { stateOf } from './cell-state.ts';
 import { cordon, drain, teardown } from './changes.ts';
 import { listFiles, readFile } from './files.ts';
@@ -15,6 +14,7 @@ import {
   updateSchedule,
 } from './maintenance-calls.ts';
 import { flagsOf, masterInfo, versionInfo } from './master-facts.ts';
+import type { MasterView } from './master-view.ts';
 import { metricsOf } from './metrics.ts';
 import { changeResources, type ResourcesCall } from './resources.ts';
 import {
@@ -44,7 +44,7 @@ export interface OperatorCall {
   read_file?: { path?: string; offset?: number; length?: number };
 }
 
-type Answer = (master: Master, call: OperatorCall) => object | undefined | Promise<object | undefined>;
+type Answer = (master: MasterView, call: OperatorCall) => object | undefined | Promise<object | undefined>;
 
 /** By type. What they give is the part of the response that has the name of the call; undefined: there is none. */
 const answers: Readonly<Record<string, Answer | undefined>> = {
@@ -88,11 +88,20 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
     cordon(master, call?.agent_id?.value ?? '', false),
 };
 
+/** Calls that every principal may make. Their handlers leave out the frameworks of other principals. */
+function isForAllPrincipals(type: string): boolean {
+  // It lists the responses of all frameworks to inverse offers.
+  if (type === 'GET_MAINTENANCE_STATUS') return false;
+  return type.startsWith('GET_') || ['LIST_FILES', 'READ_FILE', 'TEARDOWN'].includes(type);
+}
+
 /** The response, or undefined when there is nothing to say but that it was done. */
-export async function answerCall(master: Master, call: OperatorCall): Promise<object | undefined> {
+export async function answerCall(master: MasterView, call: OperatorCall): Promise<object | undefined> {
   const { type = '' } = call;
   const answer = Object.hasOwn(answers, type) ? answers[type] : undefined;
   if (!answer) throw new Refusal(501, `${type || 'a call without a type'} is not implemented`);
+  if (!master.isOperator && !isForAllPrincipals(type))
+    throw new Refusal(403, `only operators may call ${type}; add the principal to --operators of the master`);
   try {
     const part = await answer(master, call);
     return part && { type, [type.toLowerCase()]: part };

@@ -10,11 +10,11 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Range, TaskStatus } from '../../client/mesos/messages.ts';
 import type { OfferedRoom } from '../allocator/offered-room.ts';
-import type { Master } from '../master/master.ts';
 import { reportsOf } from '../master/task-reports.ts';
 import { addressOf } from '../node-message.ts';
 import { isOffered, type NodeRoom, roomOf } from '../node-room.ts';
 import { type Member, originOf } from '../tasks/origin.ts';
+import type { MasterView } from './master-view.ts';
 
 export interface TaskState {
   member: Member;
@@ -67,23 +67,26 @@ export interface CellState {
   roles: RoleState[];
 }
 
-export function stateOf(master: Master): CellState {
+export function stateOf(master: MasterView): CellState {
   const { cell, offers } = master.facts;
   const open = [...offers.open.values()].map((offer) => {
     const node = cell.nodes.cache.get(offer.room.node);
     return { ...offer, hostname: node ? addressOf(node).hostname : offer.room.node };
   });
-  const frameworks = cell.frameworks.cache.list().map((framework): FrameworkState => {
-    const { uid = '' } = framework.metadata;
-    const tasks = cell.tasksOf(framework).flatMap(tasksOf);
-    const own = open.filter(({ room }) => room.framework === uid);
-    return {
-      ...{ framework, tasks, offers: own },
-      isConnected: master.speakerOf(uid).session !== undefined,
-      used: sumOf(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
-      offered: sumOf(own.map(({ room }) => room.amounts)),
-    };
-  });
+  const frameworks = cell.frameworks.cache
+    .list()
+    .filter(master.canAccess)
+    .map((framework): FrameworkState => {
+      const { uid = '' } = framework.metadata;
+      const tasks = cell.tasksOf(framework).flatMap(tasksOf);
+      const own = open.filter(({ room }) => room.framework === uid);
+      return {
+        ...{ framework, tasks, offers: own },
+        isConnected: master.speakerOf(uid).session !== undefined,
+        used: sumOf(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
+        offered: sumOf(own.map(({ room }) => room.amounts)),
+      };
+    });
   const agents = cell.nodes.cache.list().map((node): AgentState => {
     const { name } = node.metadata;
     const room = roomOf(node, cell.tasksOn(name), cell.unusedRoomOn(name));
@@ -100,7 +103,9 @@ export function stateOf(master: Master): CellState {
     };
   });
   const tasks = frameworks.flatMap((one) => one.tasks);
-  const executors = cell.executorsOf().filter(({ status }) => !isTerminal(status.phase));
+  const executors = frameworks
+    .flatMap(({ framework }) => cell.executorsOf(framework))
+    .filter(({ status }) => !isTerminal(status.phase));
   return { frameworks, agents, tasks, executors, roles: rolesOf(frameworks, cell.queues.cache.list()) };
 }
 

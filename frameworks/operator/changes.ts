@@ -3,14 +3,15 @@ import { Framework, Node } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { evictTask } from '../../client/evict-task.ts';
-import type { Master } from '../master/master.ts';
 import { originOf } from '../tasks/origin.ts';
+import type { MasterView } from './master-view.ts';
 
 /** The framework and its tasks end. */
-export async function teardown(master: Master, id: string): Promise<undefined> {
+export async function teardown(master: MasterView, id: string): Promise<undefined> {
   const { cell, client } = master.facts;
   const framework = cell.framework(id);
-  if (!framework) throw new ApiError('BadRequest', `No framework found with ID ${id}`);
+  if (!framework || !master.canAccess(framework))
+    throw new ApiError('BadRequest', `No framework found with ID ${id}`);
   const options = { propagationPolicy: 'Background', preconditions: { uid: id } } as const;
   await client.delete(Framework, framework.metadata, options);
 }
@@ -19,7 +20,7 @@ export async function teardown(master: Master, id: string): Promise<undefined> {
  * Nothing new comes to the agent, and its frameworks' tasks are evicted. Throws ApiError when disruption budgets hold some of
  * them back, after all others.
  */
-export async function drain(master: Master, agent: string): Promise<undefined> {
+export async function drain(master: MasterView, agent: string): Promise<undefined> {
   await cordon(master, agent, true);
   const { cell, client } = master.facts;
   const tasks = cell.tasksOn(agent).filter((task) => originOf(task) && !isTerminal(task.status.phase));
@@ -35,7 +36,10 @@ export async function drain(master: Master, agent: string): Promise<undefined> {
   if (refusal !== undefined) throw refusal;
 }
 
-export async function cordon(master: Master, agent: string, unschedulable: boolean): Promise<undefined> {
-  const { client } = master.facts;
+export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
+  const { cell, client } = master.facts;
+  // The ID becomes part of an API path.
+  if (!cell.nodes.cache.get(agent))
+    throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });
 }

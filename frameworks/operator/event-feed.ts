@@ -5,14 +5,14 @@ import { encodeRecord } from '../../client/mesos/record-io.ts';
 import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
 import { frameworkInfo } from '../framework-message.ts';
 import type { AnswerStream, Connection } from '../http/answer.ts';
-import type { Master } from '../master/master.ts';
 import { stateOf, type TaskState, tasksOf } from './cell-state.ts';
+import type { MasterView } from './master-view.ts';
 import { agentMessage, frameworkMessage, stateMessage, taskMessage } from './v1-state.ts';
 
 const heartbeatSeconds = 15;
 
 export class EventFeed implements AnswerStream {
-  readonly #master: Master;
+  readonly #master: MasterView;
   readonly #clock: Clock;
   readonly #coding: Coding;
   #heartbeat: Timer | undefined;
@@ -22,7 +22,7 @@ export class EventFeed implements AnswerStream {
   /** By id: what was told of it last. */
   readonly #frameworks = new Map<string, string>();
 
-  constructor(master: Master, coding: Coding) {
+  constructor(master: MasterView, coding: Coding) {
     this.#coding = coding;
     this.#master = master;
     this.#clock = master.facts.clock;
@@ -42,7 +42,7 @@ export class EventFeed implements AnswerStream {
     this.#beat(send);
     const waysOut = [
       cell.tasks.onChange(({ object }) => {
-        for (const task of tasksOf(object)) this.#tellTask(task, send);
+        for (const task of tasksOf(object)) if (this.#canSee(task)) this.#tellTask(task, send);
       }),
       cell.nodes.onChange(({ type, object }) =>
         this.#tellAgent(object.metadata.name, type === 'deleted', send),
@@ -54,6 +54,14 @@ export class EventFeed implements AnswerStream {
     connection.onClose(() => {
       for (const leave of waysOut.splice(0)) leave();
     });
+  }
+
+  /** The tasks of a framework end after it was removed. */
+  #canSee(task: TaskState): boolean {
+    const { framework } = this.#master.speakerOf(task.framework);
+    return framework
+      ? this.#master.canAccess(framework)
+      : this.#master.isOperator || this.#told.has(keyOf(task));
   }
 
   #beat(send: (event: object) => void): void {

@@ -2,10 +2,14 @@
 import { asApiError } from '../../api/meta/api-error.ts';
 import { mesosJson } from '../../client/mesos/json.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
-import type { Master } from '../master/master.ts';
 import { type FileInfo, listFiles, partOfFile, sizeOfFile, wholeFile } from './files.ts';
+import type { MasterView } from './master-view.ts';
 
-type Answering = (master: Master, path: string, query: URLSearchParams) => Promise<MesosAnswer> | MesosAnswer;
+type Answering = (
+  master: MasterView,
+  path: string,
+  query: URLSearchParams,
+) => Promise<MesosAnswer> | MesosAnswer;
 
 const endpoints: Readonly<Record<string, Answering>> = {
   '/files/browse': (master, path) => shown(listFiles(master, path).file_infos.map(browsed)),
@@ -23,7 +27,7 @@ const endpoints: Readonly<Record<string, Answering>> = {
 /** With `.json` at the end as well: so older tools ask. */
 export const filePaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
-export async function answerFiles(request: MesosRequest, master: Master): Promise<MesosAnswer> {
+export async function answerFiles(request: MesosRequest, master: MasterView): Promise<MesosAnswer> {
   const { path: asked, query = new URLSearchParams() } = request;
   const path = query.get('path');
   if (!path) throw new Refusal(400, "Expecting 'path=value' in query.");
@@ -37,7 +41,7 @@ export async function answerFiles(request: MesosRequest, master: Master): Promis
 }
 
 /** Without an offset it is told where the end is: from there on a dashboard follows. */
-async function read(master: Master, path: string, query: URLSearchParams): Promise<MesosAnswer> {
+async function read(master: MasterView, path: string, query: URLSearchParams): Promise<MesosAnswer> {
   const offset = numberOf(query, 'offset') ?? -1;
   const length = numberOf(query, 'length');
   if (offset < 0) return shown({ data: '', offset: await sizeOfFile(master, path) });

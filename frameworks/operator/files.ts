@@ -5,8 +5,9 @@
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
-import type { Master } from '../master/master.ts';
+import type { Cell } from '../master/cell.ts';
 import { stateOf, type TaskState } from './cell-state.ts';
+import type { MasterView } from './master-view.ts';
 
 /** By name: what the API server calls it. */
 const streams: Readonly<Record<string, string>> = { stdout: 'Stdout', stderr: 'Stderr' };
@@ -22,7 +23,7 @@ export interface FileInfo {
   gid: string;
 }
 
-export function listFiles(master: Master, path: string): { file_infos: FileInfo[] } {
+export function listFiles(master: MasterView, path: string): { file_infos: FileInfo[] } {
   const [framework, task, ...rest] = partsOf(path);
   const { frameworks, tasks } = stateOf(master);
   const own = tasks.filter((one) => one.framework === framework);
@@ -37,15 +38,20 @@ export function listFiles(master: Master, path: string): { file_infos: FileInfo[
 
 /** `size`: of all there is. */
 export async function readFile(
-  master: Master,
+  master: MasterView,
   { path = '', offset = 0, length = maxLength }: { path?: string; offset?: number; length?: number },
 ): Promise<{ size: number; data: string }> {
+  if (!Number.isFinite(Number(offset)) || !Number.isFinite(Number(length)))
+    throw new ApiError(
+      'BadRequest',
+      `offset ${JSON.stringify(offset)} and length ${JSON.stringify(length)} must be numbers`,
+    );
   const data = await partOfFile(master, { path, offset, length });
   return { size: await sizeOfFile(master, path), data: data.toString('base64') };
 }
 
 export async function partOfFile(
-  master: Master,
+  master: MasterView,
   { path, offset, length = maxLength }: { path: string; offset: number; length?: number },
 ): Promise<Buffer> {
   const file = fileAt(master, path);
@@ -55,16 +61,16 @@ export async function partOfFile(
   return gathered(textOf(master, file, { offsetBytes: Math.max(0, offset), limitBytes }));
 }
 
-export async function wholeFile(master: Master, path: string): Promise<Buffer> {
+export async function wholeFile(master: MasterView, path: string): Promise<Buffer> {
   return gathered(textOf(master, fileAt(master, path), {}));
 }
 
 /** What was printed before is counted once: whoever follows a file asks again and again. */
-export async function sizeOfFile(master: Master, path: string): Promise<number> {
+export async function sizeOfFile(master: MasterView, path: string): Promise<number> {
   const file = fileAt(master, path);
-  const known = sizes.get(master) ?? new Map<string, number>();
-  sizes.set(master, known);
-  const key = `${file.task.object.metadata.uid} ${path}`;
+  const known = sizes.get(master.facts.cell) ?? new Map<string, number>();
+  sizes.set(master.facts.cell, known);
+  const key = `${file.task.object.metadata.uid} ${file.task.member.container} ${file.stream}`;
   let size = known.get(key) ?? 0;
   for await (const chunk of textOf(master, file, { offsetBytes: size })) size += chunk.length;
   known.delete(key);
@@ -74,7 +80,7 @@ export async function sizeOfFile(master: Master, path: string): Promise<number> 
   return size;
 }
 
-const sizes = new WeakMap<Master, Map<string, number>>();
+const sizes = new WeakMap<Cell, Map<string, number>>();
 const mostSizes = 1000;
 
 interface PrintedFile {
@@ -83,7 +89,7 @@ interface PrintedFile {
   stream: string;
 }
 
-function fileAt(master: Master, path: string): PrintedFile {
+function fileAt(master: MasterView, path: string): PrintedFile {
   const [framework, id, file = '', ...rest] = partsOf(path);
   const task = stateOf(master).tasks.find((one) => one.framework === framework && one.member.id === id);
   if (!task || !Object.hasOwn(streams, file) || rest.length > 0) throw notFound(path);
@@ -91,7 +97,7 @@ function fileAt(master: Master, path: string): PrintedFile {
 }
 
 function textOf(
-  master: Master,
+  master: MasterView,
   { task: { object, member }, stream }: PrintedFile,
   part: { offsetBytes?: number; limitBytes?: number },
 ): AsyncIterable<Buffer> {
@@ -106,6 +112,9 @@ async function gathered(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
 }
 
 function partsOf(path: string): string[] {
+  // JSON calls of operators are not checked against Mesos' schema.
+  if (typeof path !== 'string')
+    throw new ApiError('BadRequest', `path ${JSON.stringify(path)} must be a string`);
   return path.split('/').filter((part) => part !== '');
 }
 

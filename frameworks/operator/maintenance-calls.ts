@@ -8,15 +8,15 @@ import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Unavailability } from '../../client/mesos/messages.ts';
 import { type MachineId, type Maintenance, maintenanceAnnotation, maintenanceOf } from '../maintenance.ts';
-import type { Master } from '../master/master.ts';
 import { addressOf } from '../node-message.ts';
 import { cordon, drain } from './changes.ts';
+import type { MasterView } from './master-view.ts';
 
 export interface Schedule {
   windows?: { machine_ids?: MachineId[]; unavailability: Unavailability }[];
 }
 
-export async function scheduleOf(master: Master): Promise<{ schedule: Schedule }> {
+export async function scheduleOf(master: MasterView): Promise<{ schedule: Schedule }> {
   const windows = new Map<string, { machine_ids: MachineId[]; unavailability: Unavailability }>();
   for (const { id, unavailability } of plannedOn(await nodesOf(master)).values()) {
     const key = JSON.stringify(unavailability);
@@ -25,7 +25,7 @@ export async function scheduleOf(master: Master): Promise<{ schedule: Schedule }
   return { schedule: { windows: [...windows.values()] } };
 }
 
-export async function maintenanceStatus(master: Master): Promise<object> {
+export async function maintenanceStatus(master: MasterView): Promise<object> {
   const all = [...plannedOn(await nodesOf(master))];
   const draining_machines = all
     .filter(([, { isDown }]) => !isDown)
@@ -35,7 +35,7 @@ export async function maintenanceStatus(master: Master): Promise<object> {
 }
 
 /** It takes the place of the one before. Nothing is written unless all of it is right. */
-export async function updateSchedule(master: Master, schedule: Schedule | undefined): Promise<undefined> {
+export async function updateSchedule(master: MasterView, schedule: Schedule | undefined): Promise<undefined> {
   if (!schedule) throw new ApiError('BadRequest', "Expecting 'update_maintenance_schedule' to be present");
   const nodes = await nodesOf(master);
   const [before, wanted] = [plannedOn(nodes), wantedBy(schedule, nodes)];
@@ -48,7 +48,7 @@ export async function updateSchedule(master: Master, schedule: Schedule | undefi
 
 /** Nothing is offered of the machines any more, and the tasks of frameworks there end. */
 export async function startMaintenance(
-  master: Master,
+  master: MasterView,
   machines: readonly MachineId[] = [],
 ): Promise<undefined> {
   const named = await scheduled(master, machines);
@@ -61,7 +61,7 @@ export async function startMaintenance(
 
 /** The machines are open again, and out of the schedule. */
 export async function stopMaintenance(
-  master: Master,
+  master: MasterView,
   machines: readonly MachineId[] = [],
 ): Promise<undefined> {
   const named = await scheduled(master, machines);
@@ -89,7 +89,10 @@ function wantedBy({ windows = [] }: Schedule, nodes: readonly Node[]): Map<strin
   return wanted;
 }
 
-async function scheduled(master: Master, machines: readonly MachineId[]): Promise<Map<string, Maintenance>> {
+async function scheduled(
+  master: MasterView,
+  machines: readonly MachineId[],
+): Promise<Map<string, Maintenance>> {
   if (machines.length === 0) throw new ApiError('BadRequest', 'List of machines is empty');
   const nodes = await nodesOf(master);
   const planned = plannedOn(nodes);
@@ -115,7 +118,7 @@ function namesOf({ hostname, ip }: MachineId, nodes: readonly Node[]): string[] 
 }
 
 /** From the store: a call sees what the one before it has written. */
-async function nodesOf({ facts }: Master): Promise<Node[]> {
+async function nodesOf({ facts }: MasterView): Promise<Node[]> {
   return (await facts.client.list(Node)).items;
 }
 
@@ -128,7 +131,7 @@ function plannedOn(nodes: readonly Node[]): Map<string, Maintenance> {
   );
 }
 
-async function note({ facts }: Master, name: string, planned: Maintenance | undefined): Promise<void> {
+async function note({ facts }: MasterView, name: string, planned: Maintenance | undefined): Promise<void> {
   const annotations = { [maintenanceAnnotation]: planned ? JSON.stringify(planned) : null };
   await facts.client.patch(Node, { name }, { type: 'merge', body: { metadata: { annotations } } });
 }

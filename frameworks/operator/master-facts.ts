@@ -1,11 +1,11 @@
 /** What the master says of itself: the same in both APIs. */
 import type { MasterInfo } from '../../client/mesos/messages.ts';
-import type { Master } from '../master/master.ts';
+import type { MasterView } from './master-view.ts';
 
 /** Whose API this is. */
 export const mesosVersion = '1.11.0';
 
-export function masterInfo({ id, facts: { info } }: Master): MasterInfo {
+export function masterInfo({ id, facts: { info } }: MasterView): MasterInfo {
   const { hostname = '' } = info;
   return {
     ...info,
@@ -15,7 +15,7 @@ export function masterInfo({ id, facts: { info } }: Master): MasterInfo {
   };
 }
 
-export function versionInfo({ facts }: Master): {
+export function versionInfo({ facts }: MasterView): {
   version: string;
   build_date: string;
   build_time: number;
@@ -31,7 +31,7 @@ export function versionInfo({ facts }: Master): {
 }
 
 /** What its flags would be, if it were Mesos' own. */
-export function flagsOf({ facts: { info } }: Master): Record<string, string> {
+export function flagsOf({ facts: { info } }: MasterView): Record<string, string> {
   return {
     allocation_interval: '1secs',
     allocator: 'HierarchicalDRF',

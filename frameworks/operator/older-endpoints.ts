@@ -1,9 +1,9 @@
 /** Mesos' endpoints from before its v1 API: what most dashboards, and services that find tasks by it, read. */
 import { mesosJson } from '../../client/mesos/json.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
-import type { Master } from '../master/master.ts';
 import { stateOf } from './cell-state.ts';
 import { flagsOf, masterInfo, versionInfo } from './master-facts.ts';
+import type { MasterView } from './master-view.ts';
 import { metricsOf } from './metrics.ts';
 import {
   agentJson,
@@ -17,7 +17,7 @@ import {
 import { quotaMessage } from './v1-state.ts';
 
 type Json = Record<string, unknown>;
-type Endpoint = (master: Master, query: URLSearchParams) => Json;
+type Endpoint = (master: MasterView, query: URLSearchParams) => Json;
 
 /** As many as `/tasks` shows, unless it is asked for more. */
 const taskLimit = 100;
@@ -49,7 +49,7 @@ const endpoints: Readonly<Record<string, Endpoint>> = {
 /** With `.json` at the end as well: so older tools ask. */
 export const olderPaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
-export function answerOlder(request: MesosRequest, master: Master): MesosAnswer {
+export function answerOlder(request: MesosRequest, master: MasterView): MesosAnswer {
   if (request.method !== 'GET' && request.method !== 'HEAD')
     throw new Refusal(405, `Expecting one of { 'GET' }, but received '${request.method}'`, { allow: 'GET' });
   const path = request.path.replace(/\.json$/, '');
@@ -57,7 +57,7 @@ export function answerOlder(request: MesosRequest, master: Master): MesosAnswer 
   return { status: 200, headers: { 'content-type': 'application/json' }, body: mesosJson(answer) };
 }
 
-function wholeState(master: Master): Json {
+function wholeState(master: MasterView): Json {
   const { agents, frameworks } = stateOf(master);
   const { startedMs, info } = master.facts;
   const active = agents.filter(({ isActive }) => isActive).length;
@@ -83,7 +83,7 @@ function wholeState(master: Master): Json {
 }
 
 /** Counts in place of tasks. */
-function summary(master: Master): Json {
+function summary(master: MasterView): Json {
   const { agents, frameworks, tasks: all } = stateOf(master);
   const { info } = master.facts;
   return {
@@ -103,7 +103,7 @@ function summary(master: Master): Json {
   };
 }
 
-function tasks(master: Master, query: URLSearchParams): Json {
+function tasks(master: MasterView, query: URLSearchParams): Json {
   const number = (name: string, usual: number): number => {
     const value = Number(query.get(name) ?? usual);
     if (Number.isInteger(value) && value >= 0) return value;

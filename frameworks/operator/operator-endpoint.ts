@@ -4,11 +4,11 @@ import { parseMesosJson } from '../../client/mesos/json.ts';
 import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
 import { acceptedCoding, codingOf } from '../http/media-type.ts';
-import type { Master } from '../master/master.ts';
 import { answerCall, type OperatorCall } from './calls.ts';
 import { EventFeed } from './event-feed.ts';
+import type { MasterView } from './master-view.ts';
 
-export async function answerOperator(request: MesosRequest, master: Master): Promise<MesosAnswer> {
+export async function answerOperator(request: MesosRequest, master: MasterView): Promise<MesosAnswer> {
   if (request.method !== 'POST')
     throw new Refusal(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
       allow: 'POST',

@@ -2,9 +2,9 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
 import { RemainingRoom } from '../launching/remaining-room.ts';
-import type { Master } from '../master/master.ts';
 import { roomOf } from '../node-room.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
+import type { MasterView } from './master-view.ts';
 
 export interface ResourcesCall {
   agent_id?: { value?: string };
@@ -14,7 +14,7 @@ export interface ResourcesCall {
 
 /** Offers that there is no room for then are rescinded. */
 export async function changeResources(
-  master: Master,
+  master: MasterView,
   type: 'RESERVE' | 'UNRESERVE' | 'CREATE' | 'DESTROY',
   { agent_id, resources = [], volumes = [] }: ResourcesCall = {},
 ): Promise<undefined> {

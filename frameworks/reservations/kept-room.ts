@@ -23,7 +23,7 @@ export interface KeptRoom {
   room: ResourceAmounts;
 }
 
-const keptAnnotation = 'gantry.dev/mesos-reserved';
+export const keptAnnotation = 'gantry.dev/mesos-reserved';
 
 export function keptName({ agent, role }: Pick<KeptRoom, 'agent' | 'role'>): string {
   const digest = createHash('sha256')

@@ -68,6 +68,16 @@ function plainReservation({
   };
 }
 
+/** Undefined if all are valid. A negative amount would cancel out a resource that was not offered, such as another role's volume. */
+export function invalidResource(resources: readonly Resource[]): string | undefined {
+  for (const { name, scalar } of resources) {
+    if (isReserved(String(name))) return `uses invalid resource name ${JSON.stringify(name)}`;
+    if (scalar && !(scalar.value >= 0))
+      return `uses invalid amount ${scalar.value} of ${name}; it must be 0 or more`;
+  }
+  return undefined;
+}
+
 /** What the resources come to, reserved or not. */
 export function roomOfResources(resources: readonly Resource[]): ResourceAmounts {
   if (resources.every((one) => !one.disk?.persistence && reservationsOf(one).length === 0))

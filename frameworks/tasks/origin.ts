@@ -2,7 +2,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Labels, TaskInfo } from '../../client/mesos/messages.ts';
 
-const originAnnotation = 'gantry.dev/mesos';
+export const originAnnotation = 'gantry.dev/mesos';
 
 /** One of Mesos' tasks. */
 export interface Member {

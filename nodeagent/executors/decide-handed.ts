@@ -1,4 +1,5 @@
 /** What to do next about the handed tasks of a node. Pure: they and how their executors are in, steps out. */
+import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import { isInPlace } from '../task/resize.ts';
 import { isOver, type TaskRecord } from '../task/task-record.ts';
@@ -76,10 +77,12 @@ export function executorOf(
 ): TaskRecord | undefined {
   if (handedTo !== undefined) return records.find(({ uid }) => uid === handedTo);
   return records.find(
-    ({ task: { metadata, spec } }) =>
-      spec.executorOf !== undefined &&
-      metadata.name === task.spec.executor?.task &&
-      metadata.namespace === task.metadata.namespace,
+    ({ task: executor }) =>
+      executor.spec.executorOf !== undefined &&
+      executor.metadata.name === task.spec.executor?.task &&
+      executor.metadata.namespace === task.metadata.namespace &&
+      // An executor of another framework can have the same name.
+      controllerOf(executor)?.uid === controllerOf(task)?.uid,
   );
 }
 

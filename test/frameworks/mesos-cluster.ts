@@ -94,7 +94,10 @@ export class MesosCluster {
   }
 
   /** Subscribes, and waits until that is confirmed. */
-  async scheduler(info: Partial<FrameworkInfo> = {}, service = this.master): Promise<TestScheduler> {
+  async scheduler(
+    info: Partial<FrameworkInfo> = {},
+    service: Pick<MesosService, 'answer'> = this.master,
+  ): Promise<TestScheduler> {
     const scheduler = new TestScheduler(this, service, {
       user: 'me',
       name: 'fw',
@@ -130,10 +133,10 @@ export class TestScheduler {
   isOver = false;
   readonly info: FrameworkInfo;
   readonly #mesos: MesosCluster;
-  readonly #service: MesosService;
+  readonly #service: Pick<MesosService, 'answer'>;
   #hangUp = (): void => {};
 
-  constructor(mesos: MesosCluster, service: MesosService, info: FrameworkInfo) {
+  constructor(mesos: MesosCluster, service: Pick<MesosService, 'answer'>, info: FrameworkInfo) {
     this.#mesos = mesos;
     this.#service = service;
     this.info = info;

@@ -40,6 +40,19 @@ describe('a handed task', () => {
     expect(decide([one])).toEqual([{ do: 'wait' }]);
   });
 
+  it('is not handed to an executor of another framework that has the same name', () => {
+    const one = handed('one');
+    const owner = {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Framework',
+      name: 'other',
+      uid: 'other',
+      controller: true,
+    };
+    one.task.metadata.ownerReferences = [owner];
+    expect(decide([one])).toEqual([{ do: 'wait' }]);
+  });
+
   it('waits until its executor has room for it', () => {
     const small = record(
       executorTask,

@@ -1,0 +1,25 @@
+/** The master as one caller of the operator API may see it: an operator sees all frameworks, any other principal only its own. */
+import type { Framework } from '../../api/kinds/resources.ts';
+import type { Master } from '../master/master.ts';
+
+export interface MasterView extends Pick<Master, 'id' | 'facts' | 'speakerOf'> {
+  /** Whether the caller may change agents and reservations. */
+  isOperator: boolean;
+  canAccess(framework: Framework): boolean;
+}
+
+/** `principal` is undefined on a master without credentials, which serves only the user who started it. */
+export function viewFor(
+  master: Master,
+  principal: string | undefined,
+  operators: readonly string[],
+): MasterView {
+  const isOperator = principal === undefined || operators.includes(principal);
+  return {
+    id: master.id,
+    facts: master.facts,
+    speakerOf: (id) => master.speakerOf(id),
+    isOperator,
+    canAccess: ({ spec }) => isOperator || spec.principal === principal,
+  };
+}
