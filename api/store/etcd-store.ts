@@ -237,9 +237,9 @@ export class EtcdStore implements Store {
     );
     if (!alarms.some(({ alarm }) => alarm === 'Nospace')) return undefined;
     if (this.#dataDirectory !== undefined)
-      return 'etcd has reached its quota and accepts no writes: the API server compacts and defragments it within a minute; if this message stays, delete objects';
+      return 'etcd has reached its quota and accepts no writes: the API server compacts and defragments it within a minute; if this message stays, delete objects that have no finalizers or grace period, such as ConfigMaps and Secrets (jobs need --cascade=background)';
     const cure = `'etcdctl compact ${await this.#currentRevision()}', 'etcdctl defrag' and 'etcdctl alarm disarm'`;
-    return `etcd has reached its quota and takes no more writes: delete what nobody needs, then run ${cure}`;
+    return `etcd has reached its quota and accepts no writes: delete objects that have no finalizers or grace period, then run ${cure}`;
   }
 
   /** The first write that is too much is refused a moment before the alarm is raised. */

@@ -7,7 +7,7 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey } from '../../meta/object-meta.ts';
 import type { Operation } from '../../store/store.ts';
 import { CachedObject, describeValue } from '../objects/cached-object.ts';
@@ -262,7 +262,17 @@ export class ObjectStore {
     return { type: 'put', object: await this.#converter.toStorage(kind, change.object) };
   }
 
-  async #write(
+  /** A full store accepts only transactions that add nothing, so a deletion then goes without its history record. */
+  async #write(kind: AnyKind, proposal: Proposal, options: ChangeOptions): Promise<Changed | Undecided> {
+    try {
+      return await this.#commit(kind, proposal, options);
+    } catch (error) {
+      if (proposal.value || !options.author || !hasReason(error, 'InsufficientStorage')) throw error;
+      return this.#commit(kind, proposal, { ...options, author: undefined });
+    }
+  }
+
+  async #commit(
     kind: AnyKind,
     { current, object, value, old }: Proposal,
     { dryRun, guard, author, user }: ChangeOptions,

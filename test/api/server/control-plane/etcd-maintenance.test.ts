@@ -14,6 +14,7 @@ import { EtcdStore } from '../../../../api/store/etcd-store.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { put, write } from '../../../store/backend.ts';
+import { TestServer } from '../test-server.ts';
 
 const MiB = 2 ** 20;
 
@@ -81,6 +82,37 @@ test('a NOSPACE alarm is cleared once there is space, also when the data was too
   expect(await store.shortage()).toBeUndefined();
   await write(store, put('after', randomBytes(MiB)));
   expect((await store.get('k0')).kv?.value).toHaveLength(MiB);
+});
+
+test('objects can be deleted through the API during a NOSPACE alarm, which frees the space', async () => {
+  const { store, maintenance } = await start(1, { flags: ['--quota-backend-bytes', String(4 * MiB)] });
+  const api = await TestServer.start({ store, batchWrites: true });
+  onTestFinished(() => api.server.close());
+  const core = '/api/v1/namespaces/default';
+  const jobs = '/apis/gantry.dev/v1/namespaces/default/jobs';
+  const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
+  await api.post(jobs, { metadata: { name: 'web' }, spec: { type: 'Service', template } });
+  await api.post(`${core}/secrets`, { metadata: { name: 'key' } });
+  await api.post(`${core}/secrets`, { metadata: { name: 'held', finalizers: ['example.com/hold'] } });
+  const create = (name: string) =>
+    api.post(`${core}/configmaps`, {
+      metadata: { name, labels: { size: 'large' } },
+      data: { text: randomBytes(100_000).toString('hex') },
+    });
+  for (let count = 0; count < 500; count++) if ((await create(`c${count}`)).status !== 201) break;
+  expect(await store.shortage()).toMatch(/delete objects that have no finalizers/);
+
+  expect((await api.delete(`${core}/secrets/held`)).status).toBe(507);
+  for (const path of [`${jobs}/web`, `${core}/secrets/key`, `${core}/configmaps/c0`]) {
+    expect((await api.delete(path)).status).toBe(200);
+    expect((await api.get(path)).status).toBe(404);
+  }
+  expect((await api.delete(`${core}/configmaps?labelSelector=size%3Dlarge`)).status).toBe(200);
+
+  await maintenance.check();
+  expect(await store.shortage()).toBeUndefined();
+  expect((await create('after')).status).toBe(201);
+  expect((await api.delete(`${core}/secrets/held`)).status).toBe(200);
 });
 
 test.runIf(process.getuid?.() === 0)('a full disk is named, before and after etcd has ended', async () => {
