@@ -52,6 +52,7 @@ export async function ensureCertificates(home: ClusterHome, record: ClusterRecor
   const { apiAddresses } = record;
   const serviceRange = serviceRangesOf(record).join(',') || undefined;
   await ensureServerCertificates(home.pki, authority, { cell: home.name, hosts: apiAddresses, serviceRange });
+  if (record.etcd.length > 0) await ensureEtcdCertificate(home);
   for (const { file, commonName, organization } of controlPlaneClients) {
     const request = { commonName, organizations: [organization], usage: 'client', days } as const;
     const pair = await ensureKeyPair(authority, join(home.pki, file), request);
@@ -68,6 +69,13 @@ export async function ensureCertificates(home: ClusterHome, record: ClusterRecor
       pair,
     });
   }
+}
+
+/** One certificate serves all members and the API server, which run as one user on one address. */
+async function ensureEtcdCertificate({ storePki }: ClusterHome): Promise<void> {
+  await mkdir(storePki, { recursive: true, mode: 0o700 });
+  const request = { commonName: 'gantry-etcd', hosts: ['127.0.0.1'], usage: 'both', days } as const;
+  await ensureKeyPair(await ensureAuthority(storePki), join(storePki, 'member'), request);
 }
 
 export interface ServerNames {

@@ -55,11 +55,13 @@ export interface EtcdMember {
   name: string;
   clientPort: number;
   peerPort: number;
+  /** Absent in members that earlier versions created: their data lists the peers with http URLs. */
+  peerTls?: boolean;
 }
 
 export interface ClusterRecord extends ApiServerSettings {
   name: string;
-  /** Store URL for the API server. */
+  /** Store URL, without the certificates of the cluster's own etcd. */
   store: string;
   etcd: EtcdMember[];
   apiPort: number;
@@ -104,6 +106,8 @@ export interface ClusterHome extends ClusterNames, SupervisedHome {
   runDirectory: string;
   kubeconfigFile: string;
   pki: string;
+  /** etcd has its own certificate authority, because it grants full access to every certificate that it trusts. */
+  storePki: string;
   kubeconfigs: string;
   images: string;
   machineProviders: string;
@@ -132,6 +136,7 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
     partsFile: path('parts.json'),
     kubeconfigFile: path('kubeconfig'),
     pki: path('pki'),
+    storePki: path('pki', 'store'),
     kubeconfigs: path('kubeconfigs'),
     logs: path('logs'),
     images: path('images'),
@@ -167,6 +172,10 @@ export async function writeJson(file: string, value: unknown): Promise<void> {
   await writeFile(draft, `${JSON.stringify(value, null, 2)}\n`, { mode: 0o600 });
   await rename(draft, file);
 }
+
+/** The `store` of a cluster that runs these members itself. */
+export const localEtcdUrl = (members: readonly EtcdMember[]): string =>
+  `etcd://${members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(',')}`;
 
 /** Without those that node pools have fetched. */
 export const ownNodes = ({ nodes }: ClusterRecord): NodeRecord[] =>

@@ -4,9 +4,16 @@ import { join } from 'node:path';
 import { defaultScheduler } from '../api/kinds/names.ts';
 import { apiServerSettingsArgs } from './api-server-settings.ts';
 import { kubeconfigOf, nodePki } from './certificates.ts';
-import type { ClusterHome, ClusterRecord, EtcdMember, NodeRecord } from './cluster-home.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  type EtcdMember,
+  localEtcdUrl,
+  type NodeRecord,
+} from './cluster-home.ts';
 import { balancerAddresses, namespacePath } from './machine/network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './machine/routes.ts';
+import { storeUrl, tlsFlags } from './members/store-member.ts';
 
 export interface Part {
   name: string;
@@ -128,8 +135,10 @@ function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
 }
 
 function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Part {
-  const peerUrl = ({ peerPort }: EtcdMember): string => `http://127.0.0.1:${peerPort}`;
-  const clientUrl = `http://127.0.0.1:${member.clientPort}`;
+  // Members dial each other at the URLs in their data, whatever the flags say. A single member dials no peer.
+  const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
+  const peerUrl = ({ peerPort }: EtcdMember): string => `${peerScheme}://127.0.0.1:${peerPort}`;
+  const clientUrl = `https://127.0.0.1:${member.clientPort}`;
   const flags = {
     name: member.name,
     'data-dir': etcdDirectory(home, member),
@@ -139,6 +148,7 @@ function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember):
     'initial-advertise-peer-urls': peerUrl(member),
     'initial-cluster': members.map((each) => `${each.name}=${peerUrl(each)}`).join(','),
     'initial-cluster-token': `gantry-${home.name}`,
+    ...tlsFlags(home.storePki),
     'quota-backend-bytes': String(4 * 1024 ** 3),
     'max-txn-ops': '10000',
     'log-level': 'warn',
@@ -147,10 +157,16 @@ function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember):
   return { name: member.name, command: 'etcd', args, logFile: join(home.logs, `${member.name}.log`) };
 }
 
+function storeWithCertificates(home: ClusterHome, { store, etcd }: ClusterRecord): string {
+  if (store !== localEtcdUrl(etcd)) return store;
+  const members = etcd.map(({ clientPort }) => ({ address: '127.0.0.1', clientPort }));
+  return storeUrl(members, home.storePki);
+}
+
 function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
   const serviceRanges = serviceRangesOf(record);
   return [
-    ...['--store', record.store],
+    ...['--store', storeWithCertificates(home, record)],
     ...record.etcd.slice(0, 1).flatMap((member) => ['--etcd-data-dir', etcdDirectory(home, member)]),
     ...record.apiAddresses.flatMap((address) => ['--bind', address]),
     ...['--port', String(record.apiPort)],

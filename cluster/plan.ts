@@ -16,6 +16,7 @@ import {
   type ClusterHome,
   type ClusterRecord,
   type EtcdMember,
+  localEtcdUrl,
   type NodeRecord,
   ownNodes,
 } from './cluster-home.ts';
@@ -150,11 +151,7 @@ function planStore(
   etcd: EtcdMember[],
   known: ClusterRecord | undefined,
 ): string {
-  const wanted =
-    options.store ??
-    (options.etcd
-      ? `etcd://${etcd.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(',')}`
-      : undefined);
+  const wanted = options.store ?? (options.etcd ? localEtcdUrl(etcd) : undefined);
   if (known && wanted !== undefined && wanted !== known.store) {
     throw new ApiError('Conflict', `cluster ${home.name} keeps its data in ${known.store}; ${wayOut(home)}`);
   }
@@ -171,7 +168,8 @@ async function planEtcd(options: UpOptions, ports: ReservedPorts): Promise<EtcdM
   const members: EtcdMember[] = [];
   for (let index = 0; index < count; index++) {
     const clientPort = await ports.reserve(firstEtcdPort);
-    members.push({ name: `etcd-${index}`, clientPort, peerPort: await ports.reserve(firstEtcdPort) });
+    const peerPort = await ports.reserve(firstEtcdPort);
+    members.push({ name: `etcd-${index}`, clientPort, peerPort, peerTls: true });
   }
   return members;
 }

@@ -124,7 +124,7 @@ export class Cell {
 
   /** Of its etcd, if it has one. */
   get etcdUrls(): string[] {
-    return this.#record.etcd.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`);
+    return this.#record.etcd.map(({ clientPort }) => `https://127.0.0.1:${clientPort}`);
   }
 
   /** Of the administrator. */

@@ -22,6 +22,9 @@ export async function startKubernetes(cell: Cell): Promise<{ client: HttpClient;
   await writeFile(pki('sa.pub'), tokenKey.export({ type: 'spki', format: 'pem' }));
   cell.startProgram(kubernetesApiServer, kubernetesApiServer, [
     `--etcd-servers=${cell.etcdUrls.join(',')}`,
+    `--etcd-cafile=${pki('store/ca.crt')}`,
+    `--etcd-certfile=${pki('store/member.crt')}`,
+    `--etcd-keyfile=${pki('store/member.key')}`,
     `--secure-port=${apiPort}`,
     '--bind-address=127.0.0.1',
     `--client-ca-file=${pki('ca.crt')}`,

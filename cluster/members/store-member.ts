@@ -58,7 +58,6 @@ export function endpointsInUrl(url: string): string[] {
 export function memberArgs(member: StoreMember, setting: MemberSetting): string[] {
   const { directory, pki, joining, forceNewCluster } = setting;
   const { name, clientPort = 2379 } = member;
-  const file = (ending: string): string => join(pki, ending);
   const flags = {
     name,
     'data-dir': directory,
@@ -70,6 +69,19 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
     'initial-advertise-peer-urls': peerUrl(member),
     'initial-cluster': joining ?? `${name}=${peerUrl(member)}`,
     'initial-cluster-state': joining === undefined ? 'new' : 'existing',
+    ...tlsFlags(pki),
+    'quota-backend-bytes': String(4 * 1024 ** 3),
+    'max-txn-ops': '10000',
+    'log-level': 'warn',
+    ...(forceNewCluster ? { 'force-new-cluster': 'true' } : {}),
+  };
+  return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+}
+
+/** The flags with which etcd requires a certificate from clients and peers, on its https URLs. */
+export function tlsFlags(pki: string): Record<string, string> {
+  const file = (ending: string): string => join(pki, ending);
+  return {
     'cert-file': file('member.crt'),
     'key-file': file('member.key'),
     'trusted-ca-file': file('ca.crt'),
@@ -78,12 +90,7 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
     'peer-key-file': file('member.key'),
     'peer-trusted-ca-file': file('ca.crt'),
     'peer-client-cert-auth': 'true',
-    'quota-backend-bytes': String(4 * 1024 ** 3),
-    'max-txn-ops': '10000',
-    'log-level': 'warn',
-    ...(forceNewCluster ? { 'force-new-cluster': 'true' } : {}),
   };
-  return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
 }
 
 /** For `--store`: of these, the first is asked as long as it answers. */

@@ -100,6 +100,20 @@ describe('the plan of a cluster', () => {
     expect(first?.args.find((flag) => flag.startsWith('--initial-cluster='))?.split(',')).toHaveLength(3);
   });
 
+  it.each([
+    { members: '3', isOld: false, peerScheme: 'https' },
+    { members: '1', isOld: true, peerScheme: 'https' },
+    { members: '3', isOld: true, peerScheme: 'http' },
+  ])('uses TLS for etcd, except between peers that stored http URLs: %j', async (each) => {
+    const known = await plan({ etcd: each.members, nodes: '0' });
+    if (each.isOld) for (const member of known.etcd) delete member.peerTls;
+    const record = await plan({ etcd: each.members }, known);
+    const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const { clientPort, peerPort } = known.etcd[0]!;
+    expect(first?.args).toContain(`--listen-client-urls=https://127.0.0.1:${clientPort}`);
+    expect(first?.args).toContain(`--listen-peer-urls=${each.peerScheme}://127.0.0.1:${peerPort}`);
+  });
+
   it('keeps ports, addresses and store of a cluster that exists', async () => {
     const known = await plan({ etcd: true });
     const again = await plan({ nodes: '4' }, known);

@@ -1,4 +1,5 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -169,6 +170,23 @@ describe('bad input on a running cluster', () => {
     expect(stderr).toMatch(/large|limit/i);
     await cluster.succeed('get', 'nodes');
   });
+
+  it.each(['clientPort', 'peerPort'] as const)(
+    'etcd requires a certificate of its own CA on its %s',
+    async (port) => {
+      const read = (file: string): Buffer => readFileSync(join(cluster.directory, 'pki', file));
+      const url = `https://127.0.0.1:${cluster.record.etcd[0]![port]}/version`;
+      const statusAs = (name?: string): Promise<number | undefined> =>
+        new Promise((resolve, reject) => {
+          const identity = name && { cert: read(`${name}.crt`), key: read(`${name}.key`) };
+          const options = { ca: read('store/ca.crt'), agent: false, ...identity };
+          get(url, options, (response) => resolve(response.resume().statusCode)).on('error', reject);
+        });
+      expect(await statusAs('store/member')).toBe(200);
+      await expect(statusAs()).rejects.toThrow();
+      await expect(statusAs('admin')).rejects.toThrow();
+    },
+  );
 
   it('etcd killed while writing: an error one can read, no acknowledged job is lost, and writing goes on after it is back', async () => {
     const etcd = cluster.parts.parts['etcd-0'];
