@@ -45,6 +45,11 @@ it('--trust-loopback is refused together with --credentials', async () => {
   );
 });
 
+it('--operators is refused for a principal without credentials', async () => {
+  const options = { listen: '127.0.0.1:0', client: {} as Client, logger: silentLogger, namespace: 'default' };
+  await expect(serveMesos({ ...options, operators: 'admin' })).rejects.toThrow(/"admin" has no secret/);
+});
+
 describe('credentials', () => {
   const given = parseCredentials('marathon s3cret\n\naurora  pass:word\n');
 
