@@ -4,13 +4,13 @@
  * it needs. Ends with the command's exit code, silently when the reader of a pipe has gone.
  */
 import { setMaxListeners } from 'node:events';
-import { systemClock } from '../api/meta/clock.ts';
+import { systemClock } from '../lib/clock.ts';
 import { commandTable } from './command-table.ts';
 import { openSession } from './context.ts';
 import { exitCodes } from './output/failure.ts';
-import { processOutput } from './output/output.ts';
+import { processOutput } from '../lib/terminal/output.ts';
 import { runProgram } from './program.ts';
-import { processTerminal } from './tasks/terminal.ts';
+import { processTerminal } from '../lib/terminal/terminal.ts';
 
 const { stdin, stdout, stderr, env, argv } = process;
 

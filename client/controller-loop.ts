@@ -6,9 +6,9 @@
  * says that a retry is useless.
  */
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
-import type { Clock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import { askedPauseMs } from '../api/meta/loop.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { askedPauseMs } from '../lib/loop.ts';
 import { fencedClient } from './client-interceptor.ts';
 import {
   type ControllerDefinition,
@@ -16,7 +16,7 @@ import {
   type Result,
   TerminalError,
 } from './controller.ts';
-import { LinkedAbort } from './linked-abort.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { WorkQueue } from './work-queue.ts';
 
 /** Counters named after controller_runtime_*; `seconds` is the sum over all reconciles. */

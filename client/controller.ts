@@ -17,11 +17,11 @@
  * what should be. It may be called at any time, any number of times, and be cut off between any two writes.
  */
 import type { Resource } from '../api/kinds/resources.ts';
-import type { Clock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import type { Backoff } from '../api/meta/loop.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Backoff } from '../lib/loop.ts';
 import { controllerOf, type KubeObject, keyOf } from '../api/meta/object-meta.ts';
-import type { Random } from '../api/meta/random.ts';
+import type { Random } from '../lib/random.ts';
 import type { Client } from './client.ts';
 import type { EventRecorder } from './event-recorder.ts';
 import type { Change, Informer } from './informer.ts';

@@ -15,10 +15,10 @@ export {
   reasons,
   type Status,
 } from '../api/meta/api-error.ts';
-export { type Clock, sleep, systemClock, type Timer, VirtualClock } from '../api/meta/clock.ts';
+export { type Clock, sleep, systemClock, type Timer, VirtualClock } from '../lib/clock.ts';
 export { type Condition, conditionOf, isConditionTrue, withCondition } from '../api/meta/conditions.ts';
-export { type Logger, silentLogger } from '../api/meta/logger.ts';
-export { type Backoff, Loop } from '../api/meta/loop.ts';
+export { type Logger, silentLogger } from '../lib/logger.ts';
+export { type Backoff, Loop } from '../lib/loop.ts';
 export {
   type AnyObject,
   controllerOf,
@@ -32,7 +32,7 @@ export {
   timestamp,
   type WatchEvent,
 } from '../api/meta/object-meta.ts';
-export { type Random, seededRandom, systemRandom } from '../api/meta/random.ts';
+export { type Random, seededRandom, systemRandom } from '../lib/random.ts';
 export type { ClusterConfig } from './access/cluster-config.ts';
 export { inClusterConfig } from './access/in-cluster-config.ts';
 export { type Kubeconfig, loadClusterConfig, readKubeconfig, selectContext } from './access/kubeconfig.ts';
@@ -79,7 +79,7 @@ export type { Scope } from './reflector.ts';
 export { collectionPath, objectPath, withQuery } from './resource-path.ts';
 export { ControllerRuntime, type RuntimeOptions } from './runtime.ts';
 export type { PluginAmounts, PluginNode, PluginTask, SchedulerPlugin } from './scheduler-plugin.ts';
-export { stderrLogger } from './stderr-logger.ts';
+export { stderrLogger } from '../lib/stderr-logger.ts';
 export { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
 export type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport/transport.ts';
 export { WorkQueue, type WorkQueueOptions } from './work-queue.ts';

@@ -13,15 +13,15 @@
 
 import type { Resource } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import { type Backoff, backoffMs, Loop } from '../api/meta/loop.ts';
+import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { type Backoff, backoffMs, Loop } from '../lib/loop.ts';
 import type { KubeObject, WatchEvent } from '../api/meta/object-meta.ts';
-import { type Random, systemRandom } from '../api/meta/random.ts';
+import { type Random, systemRandom } from '../lib/random.ts';
 import type { Client, ListParameters } from './client.ts';
-import { LinkedAbort } from './linked-abort.ts';
-import { stderrLogger } from './stderr-logger.ts';
-import { Watchdog } from './watchdog.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
+import { stderrLogger } from '../lib/stderr-logger.ts';
+import { Watchdog } from '../lib/watchdog.ts';
 
 /** Which objects of the collection. */
 export type Scope = Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector'>;

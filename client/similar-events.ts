@@ -2,8 +2,8 @@
  * Tells when an object has said too many different things of one kind lately, so that from then on they are
  * told as one Event with a count (client-go's EventAggregator). Bounded in memory.
  */
-import type { Clock } from '../api/meta/clock.ts';
-import { RecentMap } from './recent-map.ts';
+import type { Clock } from '../lib/clock.ts';
+import { RecentMap } from '../lib/recent-map.ts';
 
 export interface SimilarEventsOptions {
   clock: Clock;

@@ -10,9 +10,9 @@
  *    their turn in between; a leader that does not renew its lease loses it.
  *  - Ending: after `shutdown` nothing is accepted; what is queued still comes, then `take` gives undefined.
  */
-import { type Clock, systemClock, type Timer } from '../api/meta/clock.ts';
-import { type Backoff, backoffMs } from '../api/meta/loop.ts';
-import { type Random, systemRandom } from '../api/meta/random.ts';
+import { type Clock, systemClock, type Timer } from '../lib/clock.ts';
+import { type Backoff, backoffMs } from '../lib/loop.ts';
+import { type Random, systemRandom } from '../lib/random.ts';
 
 export interface WorkQueueOptions {
   clock?: Clock;

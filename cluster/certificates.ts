@@ -9,8 +9,8 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readCertificate, renewalMs, validityOf } from '../api/meta/certificates/certificate.ts';
 import { isSignedBy } from '../api/meta/certificates/trust.ts';
-import { systemClock } from '../api/meta/clock.ts';
-import { hostAndPort, parseRanges } from '../api/meta/ip-address.ts';
+import { systemClock } from '../lib/clock.ts';
+import { hostAndPort, parseRanges } from '../lib/ip-address.ts';
 import {
   type CertificateRequest,
   createCertificateAuthority,

@@ -4,10 +4,10 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { hasReason } from '../api/meta/api-error.ts';
-import { systemClock } from '../api/meta/clock.ts';
+import { systemClock } from '../lib/clock.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import type { Client } from '../client/client.ts';
-import { stderrLogger } from '../client/stderr-logger.ts';
+import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { MesosOptions } from '../frameworks/serve.ts';
 import {
   type ChoiceEnvironment,

@@ -11,7 +11,7 @@ import {
 } from '../api/kinds/nodes/control-plane.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
 import { hasReason, messageOf } from '../api/meta/api-error.ts';
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';

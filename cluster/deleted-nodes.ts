@@ -1,6 +1,6 @@
 /** Nodes of a local cluster that somebody deleted: their agents stay out, until `up` asks for the nodes again. */
 import { Node } from '../api/kinds/resources.ts';
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { Client } from '../client/client.ts';
 import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 import { terminate } from './machine/process-identity.ts';

@@ -7,7 +7,7 @@
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import { removeContext } from '../client/access/kubeconfig-file.ts';
 import { destroyNode, removeCgroup } from '../nodeagent/destroy.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';

@@ -1,5 +1,5 @@
 /** The end of what a supervisor has started, and of itself. Containers run on. */
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { SupervisedHome } from './cluster-home.ts';
 import { terminate } from './machine/process-identity.ts';
 import { readParts } from './supervisor.ts';

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Job, Job as JobResource, type Node, Node as NodeResource } from '../api/kinds/resources.ts';
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
-import { type Clock, sleep } from '../api/meta/clock.ts';
+import { type Clock, sleep } from '../lib/clock.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import type { ClusterRecord, SupervisedHome } from './cluster-home.ts';

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import { loadClusterConfig } from '../client/access/kubeconfig.ts';
 import type { Client } from '../client/client.ts';
 import { connect as connectWith } from '../client/http-client.ts';

@@ -1,6 +1,6 @@
 /** Numbered steps with timings, as `up` prints them: `[2/6] certificates .............. 0.12 s`. */
-import type { Clock } from '../api/meta/clock.ts';
-import { withProgress } from '../cli/output/progress.ts';
+import type { Clock } from '../lib/clock.ts';
+import { withProgress } from '../lib/terminal/progress.ts';
 import type { Output } from './options.ts';
 
 export class Steps {

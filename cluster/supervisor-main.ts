@@ -1,8 +1,8 @@
 /** Process entry of the supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reads cluster.json anew. */
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../api/meta/clock.ts';
-import { Loop } from '../api/meta/loop.ts';
-import { processLogger } from '../api/meta/process-logger.ts';
+import { systemClock } from '../lib/clock.ts';
+import { Loop } from '../lib/loop.ts';
+import { processLogger } from '../lib/process-logger.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { KeptPorts, machinePorts } from './machine/kept-ports.ts';
 import { identify } from './machine/process-identity.ts';

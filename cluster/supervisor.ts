@@ -9,9 +9,9 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
-import type { Clock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import { backoffMs, Loop } from '../api/meta/loop.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { backoffMs, Loop } from '../lib/loop.ts';
 import { readJson, type SupervisedHome, writeJson } from './cluster-home.ts';
 import { boundLogs } from './component-logs.ts';
 import {

@@ -11,9 +11,9 @@
 import { builtinKinds } from '../api/kinds/registry.ts';
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
-import { VirtualClock } from '../api/meta/clock.ts';
-import { silentLogger } from '../api/meta/logger.ts';
-import { seededRandom } from '../api/meta/random.ts';
+import { VirtualClock } from '../lib/clock.ts';
+import { silentLogger } from '../lib/logger.ts';
+import { seededRandom } from '../lib/random.ts';
 import type { NodeClient } from '../api/server/agents/node-client.ts';
 import type { ApiRequest, ApiResponse } from '../api/server/http/request.ts';
 import { KeyRing } from '../api/server/sealing/key-ring.ts';

@@ -7,7 +7,7 @@ import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock } from '../api/meta/clock.ts';
+import { systemClock } from '../lib/clock.ts';
 import { maxAnswerBytes, wordsOf } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {

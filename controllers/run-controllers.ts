@@ -3,13 +3,13 @@
  * start again: the garbage collector must know every kind there is. The caches stay, for the next start and the next term.
  */
 import { builtinResources, CustomResourceDefinition } from '../api/kinds/resources.ts';
-import { type Clock, systemClock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import { Loop } from '../api/meta/loop.ts';
-import { type Random, systemRandom } from '../api/meta/random.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { Loop } from '../lib/loop.ts';
+import { type Random, systemRandom } from '../lib/random.ts';
 import type { Client } from '../client/client.ts';
 import type { ControllerDefinition } from '../client/controller.ts';
-import { LinkedAbort } from '../client/linked-abort.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
 import { ControllerRuntime } from '../client/runtime.ts';
 import type { SharedInformers } from '../client/shared-informers.ts';
 import { alarmDeliveryController, type DeliveryOptions } from './alarms/delivery/reconcile.ts';

@@ -3,8 +3,8 @@
  * ended before. Repeatable. The records of its tasks stay, and say so: an agent may go on with them.
  */
 import { dirname } from 'node:path';
-import { sleep, systemClock } from '../api/meta/clock.ts';
-import { silentLogger } from '../api/meta/logger.ts';
+import { sleep, systemClock } from '../lib/clock.ts';
+import { silentLogger } from '../lib/logger.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
 import { endGuard } from './fence/guard.ts';

@@ -5,12 +5,12 @@
 import { fileURLToPath } from 'node:url';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
-import { systemClock } from '../api/meta/clock.ts';
-import { processLogger } from '../api/meta/process-logger.ts';
+import { systemClock } from '../lib/clock.ts';
+import { processLogger } from '../lib/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
-import { runProcess, terminated } from '../client/process-life.ts';
+import { runProcess, terminated } from '../lib/process-life.ts';
 import { NodeAgent } from './agent.ts';
 import { allocatable } from './allocatable.ts';
 import { credentialLoops } from './credentials/credential-loops.ts';

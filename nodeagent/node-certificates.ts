@@ -10,10 +10,10 @@ import {
   rereadMs,
   validityOf,
 } from '../api/meta/certificates/certificate.ts';
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { NewCondition } from '../api/meta/conditions.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import type { Loop } from '../api/meta/loop.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Loop } from '../lib/loop.ts';
 import type { Renewal } from '../client/access/certificate-renewal.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { nodeCertificates } from '../client/access/requested-certificate.ts';

@@ -5,7 +5,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../api/kinds/resources.ts';
-import type { Logger } from '../api/meta/logger.ts';
+import type { Logger } from '../lib/logger.ts';
 import { type ResourceList, resourceAmounts } from '../api/meta/quantity.ts';
 import { allocatable, tasksLimits } from './allocatable.ts';
 import type { Cgroups, GroupLimits } from './cgroup/cgroups.ts';

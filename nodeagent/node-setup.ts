@@ -3,8 +3,8 @@
  * the guard of AtMostOnce tasks. Made once, when the agent starts.
  */
 import { mkdir } from 'node:fs/promises';
-import { systemClock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
+import { systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
 import { type ResourceList, resourceAmounts } from '../api/meta/quantity.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import type { HttpClient } from '../client/http-client.ts';

@@ -6,9 +6,9 @@
  */
 import { Node } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
-import { Loop } from '../api/meta/loop.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { Loop } from '../lib/loop.ts';
 import type { Client } from '../client/client.ts';
 import { Informer } from '../client/informer.ts';
 import {

@@ -18,7 +18,7 @@ import { Revocations, revokedMessage } from '../api/kinds/access/revocations.ts'
 import { isDigest } from '../api/kinds/nodes/image-digest.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { ClientConnections, certificateOf } from '../api/meta/certificates/client-connections.ts';
-import type { Logger } from '../api/meta/logger.ts';
+import type { Logger } from '../lib/logger.ts';
 import { refusalText } from '../api/meta/streams/stream-requests.ts';
 import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/transport/http-server.ts';
 import { LogRequests, type LogRequestsOptions } from './logs/log-requests.ts';

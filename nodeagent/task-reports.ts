@@ -2,8 +2,8 @@
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
 import type { Executors } from './executors/executors.ts';

@@ -8,10 +8,10 @@
  */
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
-import type { Clock } from '../api/meta/clock.ts';
-import type { Logger } from '../api/meta/logger.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
 import { keyOf, splitKey } from '../api/meta/object-meta.ts';
-import type { Random } from '../api/meta/random.ts';
+import type { Random } from '../lib/random.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import type { EventRecorder } from '../client/event-recorder.ts';
 import type { ObjectReader } from '../client/object-cache.ts';

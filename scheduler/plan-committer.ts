@@ -5,7 +5,7 @@
  */
 import { victimLimit } from '../api/kinds/jobs/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, sleep } from '../api/meta/clock.ts';
+import { type Clock, sleep } from '../lib/clock.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
 import type { Bind, BindResult, Client, Eviction, Plan } from '../client/client.ts';
 import type { Displacement, Placed } from './batch.ts';

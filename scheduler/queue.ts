@@ -15,7 +15,7 @@
  *
  * Invariant: a task is in exactly one place; whoever is removed is never handed out.
  */
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { ClusterEvent } from './core/plugin.ts';
 import type { QueueSort } from './core/profile.ts';

@@ -10,11 +10,11 @@
 import { defaultScheduler, names, systemNamespace } from '../api/kinds/names.ts';
 import { Lease, NodePool, PriorityClass, Task } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../api/meta/clock.ts';
-import { type Logger, silentLogger } from '../api/meta/logger.ts';
-import { Loop } from '../api/meta/loop.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import { type Logger, silentLogger } from '../lib/logger.ts';
+import { Loop } from '../lib/loop.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
-import { type Random, systemRandom } from '../api/meta/random.ts';
+import { type Random, systemRandom } from '../lib/random.ts';
 import type { Client } from '../client/client.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { Informer } from '../client/informer.ts';

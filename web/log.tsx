@@ -1,6 +1,6 @@
 /** What a container writes, as it comes; with a word to search for, the lines that have it, from all that is kept. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { systemClock, type Timer } from '../api/meta/clock.ts';
+import { systemClock, type Timer } from '../lib/clock.ts';
 import { askForText } from './ask.ts';
 import { type LogEnd, mostLines, withText } from './log-lines.ts';
 

@@ -3,7 +3,7 @@
  * six connections for all pages of a site.
  */
 import { useEffect, useState } from 'preact/hooks';
-import { systemClock, type Timer } from '../api/meta/clock.ts';
+import { systemClock, type Timer } from '../lib/clock.ts';
 import type { ObjectList } from '../api/meta/object-meta.ts';
 import { ask } from './ask.ts';
 

@@ -4,7 +4,7 @@
  * Field names and meanings are Kubernetes' (meta/v1). All times are RFC 3339 strings in UTC with whole
  * seconds; `resourceVersion` is an opaque string, never a number.
  */
-import { Memo } from './memo.ts';
+import { Memo } from '../../lib/memo.ts';
 
 export interface OwnerReference {
   apiVersion: string;

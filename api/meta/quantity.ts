@@ -7,7 +7,7 @@
  * Canonical form: no fraction, the largest suffix that keeps it whole, in the family the user wrote in.
  */
 import { ApiError } from './api-error.ts';
-import { Memo } from './memo.ts';
+import { Memo } from '../../lib/memo.ts';
 
 export const NANO = 1_000_000_000n;
 

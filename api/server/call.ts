@@ -1,10 +1,10 @@
 /** One request for objects on its way through the pipeline, and what the verbs need of the server. */
 
 import { ApiError } from '../meta/api-error.ts';
-import type { Clock } from '../meta/clock.ts';
-import type { AddressRange } from '../meta/ip-address.ts';
-import type { Logger } from '../meta/logger.ts';
-import type { Random } from '../meta/random.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { AddressRange } from '../../lib/ip-address.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditNotes } from './access/audit.ts';

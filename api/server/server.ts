@@ -9,10 +9,10 @@
 import type { AnyKind } from '../kinds/define-kind.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
-import { type Clock, systemClock } from '../meta/clock.ts';
-import { parseRanges } from '../meta/ip-address.ts';
-import type { Logger } from '../meta/logger.ts';
-import { type Random, systemRandom } from '../meta/random.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import { parseRanges } from '../../lib/ip-address.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type Random, systemRandom } from '../../lib/random.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditLog } from './access/audit.ts';

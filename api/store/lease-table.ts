@@ -4,8 +4,8 @@
  * Time to live is counted on the monotonic clock. A lease that runs out is only reported; it stays here
  * until its revocation is committed, and cannot be kept alive any more.
  */
-import type { Clock, Timer } from '../meta/clock.ts';
-import type { Random } from '../meta/random.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import type { Random } from '../../lib/random.ts';
 import type { LeaseRecord } from './revision-log.ts';
 
 interface Lease {

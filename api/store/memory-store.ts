@@ -1,6 +1,6 @@
 /** The store of tests and simulations: full MVCC semantics, nothing on disk. */
-import { systemClock } from '../meta/clock.ts';
-import { silentLogger } from '../meta/logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Place } from './key-index.ts';
 import { type MvccOptions, MvccStore, nothingRecovered } from './mvcc-store.ts';
 import type { LogBatch, LogEntry, RevisionLog } from './revision-log.ts';

@@ -7,9 +7,9 @@
  * log has it, and revisions are published in order without gaps.
  */
 import { asApiError } from '../meta/api-error.ts';
-import type { Clock } from '../meta/clock.ts';
-import type { Logger } from '../meta/logger.ts';
-import { type Random, systemRandom } from '../meta/random.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type Random, systemRandom } from '../../lib/random.ts';
 import { CommitBatch, type PublishedState } from './commit-batch.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { KeyIndex, type Version } from './key-index.ts';

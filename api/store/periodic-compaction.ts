@@ -2,9 +2,9 @@
  * Compaction on a schedule: the store keeps at least one interval of history, and at least
  * `keepRevisions` revisions, so that a watcher cut off for that long resumes without listing again.
  */
-import type { Clock } from '../meta/clock.ts';
-import type { Logger } from '../meta/logger.ts';
-import { Loop } from '../meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Revision, Store } from './store.ts';
 
 export interface CompactionOptions {

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Node, type Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';

@@ -5,7 +5,7 @@
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import type { Offer, TaskInfo } from '../../client/mesos/messages.ts';

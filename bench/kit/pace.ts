@@ -1,5 +1,5 @@
 /** Load at an even rate, whatever the answers take. */
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 
 export interface Pace {
   perSecond: number;

@@ -1,8 +1,8 @@
 /** Weeks of a cluster's journal, written in a minute by the code that writes it, and what the past takes in the store. */
 import { names } from '../../api/kinds/names.ts';
 import { builtinKinds } from '../../api/kinds/registry.ts';
-import { systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { boundJournal, Journal } from '../../api/server/journal/journal.ts';
 import type { Write } from '../../api/server/journal/journal-entries.ts';

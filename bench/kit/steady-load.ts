@@ -4,7 +4,7 @@
  */
 import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 
 export interface Ending {
   /** Of the answer, or the code of an error. */

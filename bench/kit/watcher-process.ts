@@ -4,9 +4,9 @@
  * Tells its parent every few milliseconds what it has heard.
  */
 import { connect, type TLSSocket } from 'node:tls';
-import { systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 

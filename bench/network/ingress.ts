@@ -13,7 +13,7 @@ import {
   Service,
   Task,
 } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { parallel } from '../kit/cell.ts';

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Service, Task } from '../../api/kinds/resources.ts';
 import { answeringNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type SeparateMachine, separateMachines } from '../../test/e2e/separate-machines.ts';
 import { eventually } from '../../test/kit/eventually.ts';

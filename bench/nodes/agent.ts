@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { terminate } from '../../cluster/machine/process-identity.ts';
 import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { seededRandom } from '../../api/meta/random.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { compact, mayStayPending } from '../../scheduler/sim/compaction.ts';
 import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
 import { makePolicy } from '../../scheduler/sim/gpu-policies.ts';

@@ -3,7 +3,7 @@
  * those of others (kit/framework-launches.ts).
  */
 import { parseArgs } from 'node:util';
-import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../lib/random.ts';
 import { Allocator } from '../../frameworks/allocator/allocator.ts';
 import type { OfferedRoom } from '../../frameworks/allocator/offered-room.ts';
 import { launches, startTimes } from '../kit/framework-launches.ts';

@@ -6,10 +6,10 @@
  */
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.ts';
-import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../lib/random.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
 import { Lender } from '../../nodeagent/lending/lender.ts';
 import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';

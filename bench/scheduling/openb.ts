@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../lib/random.ts';
 import { parseCsv } from '../../scheduler/sim/csv.ts';
 import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
 import { makePolicy, policyNames } from '../../scheduler/sim/gpu-policies.ts';

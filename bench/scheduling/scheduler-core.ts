@@ -5,8 +5,8 @@
  */
 import { parseArgs } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { type Random, seededRandom } from '../../lib/random.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { DecisionHash } from '../../scheduler/core/cell/decision-hash.ts';
 import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';

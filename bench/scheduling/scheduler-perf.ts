@@ -6,7 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { Cell, createNodes, createSurely, parallel, type StoreName } from '../kit/cell.ts';

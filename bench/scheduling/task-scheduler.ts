@@ -2,7 +2,7 @@
  * Tasks per second that `gantry/scheduler` places, beside what its core does with the same tasks. A master is played that
  * offers what is free: all nodes in each call, or, where offers are held, those alone that changed.
  */
-import { type Random, seededRandom } from '../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../lib/random.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import type { SchedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';

@@ -2,7 +2,7 @@
  * Create → bound with several API servers over one etcd: they share no state, so on a machine with cores for all
  * the rate grows until the busiest process fills its own. Here they may have to share them: read the CPU columns.
  */
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { createScheduled, rounds } from '../kit/bound-tasks.ts';
 import { Cell, createNodes } from '../kit/cell.ts';
 import type { Table } from '../kit/table.ts';

@@ -3,7 +3,7 @@
  * on the embedded store and on etcd, through TLS.
  */
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import {
   boundRate,

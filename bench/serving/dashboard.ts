@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
 import { cpuSeconds, exactCpuSeconds } from '../kit/process-usage.ts';

@@ -4,7 +4,7 @@
  */
 import { names } from '../../api/kinds/names.ts';
 import { Deployment, Job, resource } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { HttpClient } from '../../client/http-client.ts';

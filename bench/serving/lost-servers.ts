@@ -3,8 +3,8 @@
  * over the servers. Each fault lasts ten seconds. As root, as it needs networks that can be unplugged.
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { Reflector } from '../../client/reflector.ts';
 import type { Table } from '../kit/table.ts';

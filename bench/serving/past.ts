@@ -6,7 +6,7 @@ import { execa } from 'execa';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { readRecord } from '../../cluster/cluster-home.ts';
 import { gantry, onLocalCluster } from '../kit/local-cluster.ts';

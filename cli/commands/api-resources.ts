@@ -2,7 +2,7 @@
 import type { CommandFunction } from '../command.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 export interface ApiResourcesOptions {
   output?: string;

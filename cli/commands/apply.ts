@@ -13,7 +13,7 @@ import { serverSideManager } from '../manifests/server-side-apply.ts';
 import { reportedInWaves } from '../manifests/waves.ts';
 import type { Fetched } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { parseTimeout } from '../output/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { eachReported, severalReported, UsageError, type Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 

@@ -11,9 +11,9 @@ import { readBackup } from '../../api/meta/backup-file.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { sealingKeyOf } from '../../api/meta/sealing-key.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 export interface BackupOptions {
   keep?: string;

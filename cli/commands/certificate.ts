@@ -4,7 +4,7 @@ import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/options.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { parseDuration } from '../output/age.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../output/failure.ts';
 import { untilInterrupted } from './local-cluster.ts';
 

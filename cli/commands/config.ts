@@ -3,7 +3,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig, unknownContext } from '../../client/access/kubeconfig.ts';
 import type { CommandFunction } from '../command.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 export const currentContext: CommandFunction<object> = async ({ io, kubeconfigFiles }) => {
   const name = (await readKubeconfig(kubeconfigFiles))['current-context'];

@@ -13,10 +13,10 @@ import { type Located, selectedObjects } from '../objects/object-source.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { fullName, shownName } from '../objects/resource-names.ts';
 import { parseTargets } from '../objects/target.ts';
-import { parseTimeout } from '../output/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { severalReported, UsageError, type Words } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
-import { withProgress } from '../output/progress.ts';
+import { withProgress } from '../../lib/terminal/progress.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
 export interface DeleteOptions extends FileOptions {

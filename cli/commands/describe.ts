@@ -31,7 +31,7 @@ import { describeTask } from '../describe/task.ts';
 import { fetchObjects } from '../objects/object-source.ts';
 import { parseTargets, type Target } from '../objects/target.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
-import { printable } from '../output/output.ts';
+import { printable } from '../../lib/terminal/output.ts';
 import type { Session } from '../session.ts';
 
 export interface DescribeOptions {

@@ -3,12 +3,12 @@
  * ends the stream; after a version too old to go on from, lists again and shows what differs.
  */
 import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { sleep } from '../../api/meta/clock.ts';
+import { sleep } from '../../lib/clock.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, printObjects } from '../output/output-format.ts';
-import { TableWriter } from '../output/table.ts';
+import { TableWriter } from '../../lib/terminal/table.ts';
 import {
   fetchTable,
   type Query,

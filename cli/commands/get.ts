@@ -13,7 +13,7 @@ import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { sortRows } from '../output/row-order.ts';
-import { TableWriter } from '../output/table.ts';
+import { TableWriter } from '../../lib/terminal/table.ts';
 import { fetchTable, type Query, type Table } from '../output/table-source.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 import type { Session } from '../session.ts';

@@ -15,7 +15,7 @@ import {
   readCertificate,
   validityOf,
 } from '../../api/meta/certificates/certificate.ts';
-import { sleep } from '../../api/meta/clock.ts';
+import { sleep } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
@@ -23,7 +23,7 @@ import { material } from '../../client/access/kubeconfig-user.ts';
 import type { Client } from '../../client/client.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 export interface RevokeOptions {
   user?: string[];

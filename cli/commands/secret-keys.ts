@@ -2,9 +2,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 const path = '/secret-keys';
 

@@ -7,10 +7,10 @@ import type { CommandFunction } from '../command.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { namedObjects } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { eachReported } from '../output/failure.ts';
-import { printable } from '../output/output.ts';
-import { formatTable, header } from '../output/table.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable, header } from '../../lib/terminal/table.ts';
 import { fetchTable, type Query, type TableRow } from '../output/table-source.ts';
 import type { Session } from '../session.ts';
 

@@ -6,7 +6,7 @@ import { waitForObject } from '../objects/object-wait.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { parseTargets } from '../objects/target.ts';
 import { parseWaitConditions, type WaitCondition } from '../objects/wait-condition.ts';
-import { parseDuration } from '../output/age.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

@@ -1,6 +1,6 @@
 /** `gantry why`: why a task is pending, a job waits in its queue or has the size it has, a node pool its machines, or a task does not reach another, and what would change that. Handed on to the code that can run the scheduler. */
 import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { CommandFunction } from '../command.ts';

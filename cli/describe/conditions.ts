@@ -1,7 +1,7 @@
 /** Conditions and events as tables, common to all descriptions. */
 import type { Event } from '../../api/kinds/resources.ts';
 import type { Condition } from '../../api/meta/conditions.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import type { Entry } from './outline.ts';
 
 export function conditionEntries(conditions: readonly Condition[] = [], nowMs: number): Entry[] {

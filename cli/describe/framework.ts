@@ -1,7 +1,7 @@
 /** A framework as an outline: who speaks for it, what it may do, what it is offered, and its tasks. */
 import type { Framework, Offer, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { metadataEntries } from './generic.ts';
 import { taskEntries } from './job.ts';
 import { type Entry, line, moment } from './outline.ts';

@@ -1,7 +1,7 @@
 /** A node pool as an outline: what it has and is to have, and where each of its machines is. */
 import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
 import { type Entry, line } from './outline.ts';

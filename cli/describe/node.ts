@@ -5,7 +5,7 @@ import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
 import { type Entry, line, section } from './outline.ts';

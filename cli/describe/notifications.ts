@@ -1,6 +1,6 @@
 /** Who was told what of an object, and how that ended. */
 import type { Notification } from '../../api/kinds/alarms/notify.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import type { Entry } from './outline.ts';
 
 /** Oldest first, as events. */

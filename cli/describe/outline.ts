@@ -4,7 +4,7 @@
  *
  * This room: what `gantry describe` says of each kind.
  */
-import { humanDuration } from '../../api/kinds/human-duration.ts';
+import { humanDuration } from '../../lib/duration.ts';
 
 /** A line, or a heading with lines under it. `rows` is a table. */
 export type Entry =

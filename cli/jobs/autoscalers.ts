@@ -5,7 +5,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 
 export interface Workload {
   group: string;

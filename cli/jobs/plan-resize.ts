@@ -12,8 +12,8 @@ import {
 } from '../../api/meta/quantity.ts';
 import type { CommandContext } from '../command.ts';
 import { checkName } from '../objects/target.ts';
-import { age } from '../output/age.ts';
-import { formatTable } from '../output/table.ts';
+import { age } from '../../lib/terminal/age.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';
 import {
   type Gain,

@@ -20,10 +20,10 @@ import type { CommandFunction } from '../command.ts';
 import { toYaml } from '../manifests/yaml-text.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
-import { printable } from '../output/output.ts';
-import { formatTable } from '../output/table.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { history, undo } from '../past/history.ts';
 import { isJob, rollingNamed } from './rollout.ts';
 

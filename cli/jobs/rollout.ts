@@ -9,7 +9,7 @@ import type { ObjectKey } from '../../client/client.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { type Located, namedObjects } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { parseTimeout } from '../output/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { follow, followJob } from './follow-job.ts';

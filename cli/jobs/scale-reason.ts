@@ -2,7 +2,7 @@
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 
 /** None for a job whose size does not follow its use. */
 export function scaleLines(job: Job, nowMs: number): string[] {

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isHttpsUrl } from '../../api/meta/https-url.ts';
+import { isHttpsUrl } from '../../lib/https-url.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
 import type { CommandFunction } from '../command.ts';

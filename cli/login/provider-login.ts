@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Configuration, TokenEndpointResponse } from 'openid-client';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { providerFetch } from '../../api/meta/provider-fetch.ts';
+import { providerFetch } from '../../lib/provider-fetch.ts';
 import type { Client } from '../../client/client.ts';
 
 type Discovered = [typeof import('openid-client'), Configuration];

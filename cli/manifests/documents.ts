@@ -18,7 +18,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { decodeText } from '../../api/meta/text-encoding.ts';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { isTextElsewhere, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';
 

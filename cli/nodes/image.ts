@@ -12,7 +12,7 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';
 import { nodeNames, workOnNodes } from './node-work.ts';
 

@@ -4,7 +4,7 @@ import { NodePool } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { CommandContext } from '../command.ts';
 import { machineRows } from '../describe/node-pool.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 
 export async function whyPool(
   { client, name, json }: { client: Client; name: string; json: boolean },

@@ -5,7 +5,7 @@
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { type ApiResource, ofKind, resourcesNamed, unknownKind, unknownResource } from './resource-names.ts';
 

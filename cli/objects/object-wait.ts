@@ -5,7 +5,7 @@
 
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 

@@ -3,7 +3,7 @@
  * (1 the command failed, 2 it was called the wrong way).
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
-import { type Output, printable } from './output.ts';
+import { type Output, printable } from '../../lib/terminal/output.ts';
 
 /** The command line itself makes no sense. */
 export class UsageError extends Error {

@@ -4,7 +4,7 @@ import { sorted } from '../manifests/canonical-json.ts';
 import type { Fetched } from '../objects/object-source.ts';
 import { fullName } from '../objects/resource-names.ts';
 import { UsageError } from './failure.ts';
-import { type Output, printable } from './output.ts';
+import { type Output, printable } from '../../lib/terminal/output.ts';
 
 export type OutputFormat =
   | { type: 'table'; wide: boolean }
@@ -75,7 +75,7 @@ function withoutManagedFields<T extends KubeObject>(object: T): T {
 
 async function customTable(spec: string, objects: readonly unknown[], noHeaders: boolean): Promise<string> {
   const { customCells, parseCustomColumns } = await import('./custom-columns.ts');
-  const { formatTable } = await import('./table.ts');
+  const { formatTable } = await import('../../lib/terminal/table.ts');
   const columns = parseCustomColumns(spec);
   const rows = objects.map((object) => customCells(columns, object));
   return formatTable(noHeaders ? rows : [columns.map((column) => column.header), ...rows]);

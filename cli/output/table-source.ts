@@ -5,7 +5,7 @@ import type { GetParameters } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import type { Session } from '../session.ts';
-import { lines } from './lines.ts';
+import { lines } from '../../lib/terminal/lines.ts';
 
 export interface TableColumn {
   name: string;

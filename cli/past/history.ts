@@ -18,10 +18,10 @@ import {
 import { changeLine, changesBetween } from '../objects/object-changes.ts';
 import { type Located, namedObjects } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { age } from '../output/age.ts';
+import { age } from '../../lib/terminal/age.ts';
 import { eachReported, exitCodes, UsageError } from '../output/failure.ts';
-import { printable } from '../output/output.ts';
-import { formatTable } from '../output/table.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Edit, Version } from './recorded-versions.ts';
 

@@ -2,7 +2,7 @@
 import type { JournalEntry } from '../../api/kinds/journal-entry.ts';
 import type { Client } from '../../client/client.ts';
 import { withQuery } from '../../client/resource-path.ts';
-import { lines } from '../output/lines.ts';
+import { lines } from '../../lib/terminal/lines.ts';
 
 export interface JournalQuery {
   /** Milliseconds since 1970. */

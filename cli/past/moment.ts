@@ -2,7 +2,7 @@
  * Moments of the past as people say them, in the time of this machine: `6h` ago, `02:00`, `yesterday`, `monday 18:04`,
  * `2026-12-24 02:00`, or RFC 3339.
  */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { UsageError } from '../output/failure.ts';
 
 const weekdays = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];

@@ -4,7 +4,7 @@
  */
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { UsageError } from '../output/failure.ts';
 import { parseMoment } from './moment.ts';

@@ -11,7 +11,7 @@ import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
 import { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { canonicalAddress, familyOf } from '../../api/meta/ip-address.ts';
+import { canonicalAddress, familyOf } from '../../lib/ip-address.ts';
 import type { CommandContext } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';

@@ -8,7 +8,7 @@ import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, UsageError } from '../output/failure.ts';
-import { withProgress } from '../output/progress.ts';
+import { withProgress } from '../../lib/terminal/progress.ts';
 import type { Session } from '../session.ts';
 import { openExec, readOutput, sendInput } from './task-exec.ts';
 import { taskNamed } from './task-name.ts';
@@ -51,7 +51,7 @@ function request(command: string[], stdin: boolean): ExecRequest {
 }
 
 async function upload({ context, session, target, local, remote }: Copy): Promise<number> {
-  const { packTar } = await import('../../client/tar/pack.ts');
+  const { packTar } = await import('../../lib/tar/pack.ts');
   await statOf(local);
   const isDirectory = await run(
     context,
@@ -88,7 +88,7 @@ async function* counted(
 }
 
 async function download({ context, session, target, local, remote }: Copy): Promise<number> {
-  const { extractTar } = await import('../../client/tar/extract.ts');
+  const { extractTar } = await import('../../lib/tar/extract.ts');
   const [directory, name] = [posix.dirname(posix.normalize(remote)), posix.basename(posix.normalize(remote))];
   const into = await lstat(local).catch(() => undefined);
   const to = into?.isDirectory() && name !== '' ? join(local, name) : local;

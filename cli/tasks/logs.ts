@@ -9,7 +9,7 @@ import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { checkName } from '../objects/target.ts';
-import { parseDuration } from '../output/age.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { exitCodes, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { endedTasks } from './ended-tasks.ts';

@@ -6,7 +6,7 @@ import { type ExecRequest, execQuery } from '../../api/meta/streams/stream-reque
 import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Session } from '../session.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from '../../lib/terminal/terminal.ts';
 
 export interface ExecTarget {
   task: string;

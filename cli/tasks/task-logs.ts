@@ -3,7 +3,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { Task as TaskResource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
-import { lines } from '../output/lines.ts';
+import { lines } from '../../lib/terminal/lines.ts';
 import type { Session } from '../session.ts';
 
 export interface LogQuery {

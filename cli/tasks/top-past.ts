@@ -5,7 +5,7 @@ import { withQuery } from '../../client/resource-path.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { checkName } from '../objects/target.ts';
 import { exitCodes, UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { parseMoment } from '../past/moment.ts';
 
 export interface TopOptions {

@@ -17,7 +17,7 @@ import type { Client } from '../../client/client.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { checkName } from '../objects/target.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';
 import { type TopOptions, topPast } from './top-past.ts';
 

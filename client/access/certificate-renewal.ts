@@ -5,9 +5,9 @@
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../client.ts';
 import { type IdentityFiles, replaceIdentity } from './identity-files.ts';
 import { requestCertificate, type WantedCertificate } from './requested-certificate.ts';

@@ -8,7 +8,7 @@ import { Agent, type AgentOptions } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 

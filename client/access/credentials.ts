@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { rereadMs } from '../../api/meta/certificates/certificate.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import { type Login, logIn } from './login-program.ts';
 

@@ -1,7 +1,7 @@
 /** A lock beside a file, as kubectl has it for kubeconfigs: whoever makes `<file>.lock` may write the file. */
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 
 /** Throws ApiError Timeout when another program keeps the lock for 5 s, or died with it. */
 export async function withFileLock<T>(

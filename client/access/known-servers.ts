@@ -3,7 +3,7 @@
  * have changed, and the kubeconfig they came from is kept up to date, so that it leads to the cluster also when none of
  * the servers it began with is left.
  */
-import { isHttpsUrl } from '../../api/meta/https-url.ts';
+import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 const known = new WeakMap<ClusterConfig, KnownServers>();

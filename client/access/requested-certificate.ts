@@ -9,7 +9,7 @@ import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts'
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { generateKeys, loadX509, privateKeyPem, signingAlgorithm } from '../../api/meta/certificates/x509.ts';
-import { type Clock, sleep, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../client.ts';
 

@@ -1,7 +1,7 @@
 /** What a program says of its framework, and what it is given to act with. */
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import type { Random } from '../../api/meta/random.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
 import type { FrameworkInfo, SchedulerCall } from '../mesos/messages.ts';
 import type { FrameworkOffer, Offer } from './offer.ts';
 import type { TaskLaunch, TaskUpdate } from './task-launch.ts';

@@ -2,7 +2,7 @@
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { isLoopback } from '../../api/meta/ip-address.ts';
+import { isLoopback } from '../../lib/ip-address.ts';
 import { loadClusterConfig } from '../access/kubeconfig.ts';
 import { connect } from '../http-client.ts';
 

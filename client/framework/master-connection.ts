@@ -5,10 +5,10 @@
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { SchedulerCall, SchedulerEvent } from '../mesos/messages.ts';
 import { RecordReader } from '../mesos/record-io.ts';
-import { Watchdog } from '../watchdog.ts';
+import { Watchdog } from '../../lib/watchdog.ts';
 
 export interface MasterAccess {
   /** `principal:secret`, where the master asks for them. */

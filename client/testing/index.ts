@@ -3,9 +3,9 @@
  *
  * This room: what tests of programs written with the SDK need.
  */
-export { VirtualClock } from '../../api/meta/clock.ts';
-export { silentLogger } from '../../api/meta/logger.ts';
-export { seededRandom } from '../../api/meta/random.ts';
+export { VirtualClock } from '../../lib/clock.ts';
+export { silentLogger } from '../../lib/logger.ts';
+export { seededRandom } from '../../lib/random.ts';
 export { deepFreeze } from './deep-freeze.ts';
 export { type Fault, type FaultRule, FaultyClient, SimulatedCrash } from './faulty-client.ts';
 export { settle, type UntilOptions, until } from './until.ts';

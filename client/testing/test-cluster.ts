@@ -1,7 +1,7 @@
 /** A whole API server in the test's process, as programs written with the SDK see it. */
-import type { VirtualClock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import type { Random } from '../../api/meta/random.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
 import type { HttpClient } from '../http-client.ts';
 import type { UntilOptions } from './until.ts';
 

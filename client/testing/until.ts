@@ -1,5 +1,5 @@
 /** Waiting in tests, on the virtual clock: time moves in small steps until something holds. */
-import type { VirtualClock } from '../../api/meta/clock.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
 
 export interface UntilOptions {
   /** Give up after so much virtual time; default 60 s. */

@@ -8,7 +8,7 @@
 import { Readable } from 'node:stream';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Random, systemRandom } from '../../api/meta/random.ts';
+import { type Random, systemRandom } from '../../lib/random.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
 import { AnswerLost } from './https-exchange.ts';
 import { ProbeTimeout } from './probe-timeout.ts';

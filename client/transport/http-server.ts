@@ -11,7 +11,7 @@ import type { AddressInfo } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 
 export type HttpServer = FastifyInstance;
 export type { FastifyReply as HttpReply, FastifyRequest as HttpRequest } from 'fastify';

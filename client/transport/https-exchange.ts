@@ -5,7 +5,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import type { Clock, Timer } from '../../api/meta/clock.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 
 /** A kept connection had died before a request that only reads got its answer: safe to send again. */

@@ -7,7 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
 import { DeadConnection, HttpsExchange } from './https-exchange.ts';

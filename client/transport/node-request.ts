@@ -9,7 +9,7 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { type ConnectOptions, Connector } from '../access/connector.ts';
 import { credentialsOf } from '../access/credentials.ts';

@@ -6,8 +6,8 @@
  * ever done twice.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
-import { type Random, systemRandom } from '../../api/meta/random.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { type Random, systemRandom } from '../../lib/random.ts';
 import type {
   Transport,
   TransportAnswer,

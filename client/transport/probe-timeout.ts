@@ -5,7 +5,7 @@
  * new one costs an overloaded server a TLS handshake. So once every server has missed a probe, the timeout doubles with each further
  * miss, with jitter, until a server is given enough time. One prompt response from any server resets it.
  */
-import type { Random } from '../../api/meta/random.ts';
+import type { Random } from '../../lib/random.ts';
 
 const shortestMs = 2_000;
 /** Below the 30 s deadline of a request. */

@@ -4,7 +4,7 @@
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { familyOf, rangeOfAddress } from '../../api/meta/ip-address.ts';
+import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 
 export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
 

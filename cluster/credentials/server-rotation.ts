@@ -18,9 +18,9 @@ import {
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';

@@ -1,11 +1,11 @@
 /** The dashboard that an API server shows at `/ui`: for everybody with a token, and without credentials of its own (docs/design/0047). */
 import { rm } from 'node:fs/promises';
 import { PassThrough } from 'node:stream';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { commandContext, sessionWith } from '../../cli/context.ts';
 import { viewerIn } from '../../cli/dashboard/viewer.ts';
 import { providersOf } from '../../cli/login/provider-login.ts';
-import { processTerminal } from '../../cli/tasks/terminal.ts';
+import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';

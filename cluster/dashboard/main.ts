@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { systemClock } from '../../api/meta/clock.ts';
-import { processLogger } from '../../api/meta/process-logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { processLogger } from '../../lib/process-logger.ts';
 import { serveBesideApiServer } from './beside-api-server.ts';
 
 const { server, caFile, socket } = new Command('gantry-dashboard')

@@ -20,8 +20,8 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Output as CommandOutput } from '../../cli/output/output.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Output as CommandOutput } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import {
   endOf,

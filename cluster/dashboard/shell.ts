@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { ShellPlace } from '../options.ts';

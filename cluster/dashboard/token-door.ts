@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Viewer } from '../options.ts';
 import type { Admitted, Door } from './door.ts';
 

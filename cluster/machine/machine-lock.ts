@@ -4,7 +4,7 @@
  * runs it, and takes it back when that ends.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { claimUdpPort } from './ports.ts';
 
 const lockPort = 7442;

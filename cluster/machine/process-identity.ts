@@ -4,7 +4,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface ProcessIdentity {
   pid: number;

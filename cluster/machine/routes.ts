@@ -5,10 +5,10 @@
  */
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import type { Clock } from '../../api/meta/clock.ts';
-import { parseRange, rangeText } from '../../api/meta/ip-address.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { parseRange, rangeText } from '../../lib/ip-address.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { defaultServiceCidr } from '../../api/server/upkeep/kubernetes-service-names.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 import type { ClusterRecord } from '../cluster-home.ts';

@@ -1,6 +1,6 @@
 /** Which running processes have to start again when `gantry server` or `gantry join` changes the machine's settings. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../machine/process-identity.ts';
 import type { ExpectedAgent } from '../readiness.ts';
 import type { PartsRecord } from '../supervisor.ts';

@@ -2,7 +2,7 @@
 import { homedir } from 'node:os';
 import { join as joinPaths, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { clusterNames } from '../../cli/local-cluster-name.ts';
 import { installPackages } from '../machine/machine.ts';
 import type { DirectoryFlags, JoinFlags, LeaveFlags, MachineFlags, Output, ServerFlags } from '../options.ts';

@@ -9,7 +9,7 @@ import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-token.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { authorityAt, firstContact, serverUrlOf } from '../../client/access/first-contact.ts';

@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { type JoinToken, readJoinToken } from '../../api/meta/certificates/join-token.ts';
-import { parseDuration } from '../../cli/output/age.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { serverUrlOf } from '../../client/access/first-contact.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostAndPort } from '../../api/meta/ip-address.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import type { CertificateRequest, KeyPair } from '../../api/server/access/pki.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { serversExtension } from '../../client/access/kubeconfig-fields.ts';

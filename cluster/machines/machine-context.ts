@@ -1,5 +1,5 @@
 /** What the commands of a machine are handed. */
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Output } from '../options.ts';
 import type { MachineHome } from './machine-home.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { isInRange, parseRange } from '../../api/meta/ip-address.ts';
+import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 import type { MachineFacts } from './plan-machine.ts';
 

@@ -4,8 +4,8 @@
  */
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../api/meta/clock.ts';
-import { processLogger } from '../../api/meta/process-logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { processLogger } from '../../lib/process-logger.ts';
 import { machineHome, usualDirectories } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
 

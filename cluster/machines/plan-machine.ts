@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../api/kinds/resources.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { canonicalAddress, familyNames, familyOf } from '../../api/meta/ip-address.ts';
+import { canonicalAddress, familyNames, familyOf } from '../../lib/ip-address.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
 import { planApiServer } from '../api-server-settings.ts';

@@ -1,7 +1,7 @@
 /** A node that somebody deleted or removed: its agent stays out until it is started anew, which these commands ask for. */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { terminate } from '../machine/process-identity.ts';
 import type { PartsRecord } from '../supervisor.ts';

@@ -8,7 +8,7 @@ import { existsSync, openSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { endParts } from '../ended-parts.ts';
 import { isAlive, signal } from '../machine/process-identity.ts';
 import type { Installation } from '../parts.ts';

@@ -1,9 +1,9 @@
 /** The processes of this machine, kept running as machine.json says, until they are ended; containers run on. */
 
 import { chmod } from 'node:fs/promises';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
 import { endParts } from '../ended-parts.ts';

@@ -6,7 +6,7 @@
  *   await giveVotes(store, clock);
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import {
   decideVotes,

@@ -9,7 +9,7 @@
  */
 
 import { join } from 'node:path';
-import { hostAndPort } from '../../api/meta/ip-address.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import { parseStoreAddress } from '../../api/store/open-store.ts';
 
 export interface StoreMember {

@@ -10,7 +10,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { formatAmount, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { MachineRequest } from '../../controllers/node-pool/provider/request.ts';
 import { allocatable } from '../../nodeagent/allocatable.ts';

@@ -1,7 +1,7 @@
 /** What a cluster does with the tasks of a trace, as its watches tell: how long they wait, and what the nodes come to. */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Change } from '../../client/informer.ts';
 import { quantile } from '../../scheduler/sim/quantile.ts';
 

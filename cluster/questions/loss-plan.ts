@@ -10,7 +10,7 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
-import type { Output } from '../../cli/output/output.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { unbound } from '../../scheduler/placed-task.ts';

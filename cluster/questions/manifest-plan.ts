@@ -32,11 +32,11 @@ import {
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Applied } from '../../cli/manifests/apply-objects.ts';
 import type { WantedObject } from '../../cli/manifests/manifest-objects.ts';
-import type { Output } from '../../cli/output/output.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import { jobNameAt } from '../../controllers/cron-job/decide.ts';
 import { jobNameOf } from '../../controllers/workflow/decide.ts';

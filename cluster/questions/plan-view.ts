@@ -1,6 +1,6 @@
 /** How plans are told: equal tasks in one line, and as JSON. */
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { formatTable } from '../../cli/output/table.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { PlannedTask } from '../../scheduler/what-if/plan-tasks.ts';
 
 /** Ends with a line break; empty when nothing is planned. */

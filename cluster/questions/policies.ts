@@ -2,8 +2,8 @@
 import type { Node } from '../../api/kinds/resources.ts';
 import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import type { Output } from '../../cli/output/output.ts';
-import { formatTable } from '../../cli/output/table.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
 import { poolsOf, usualPool } from '../../scheduler/sim/elastic/machine-kinds.ts';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import type { Output } from '../../cli/output/output.ts';
-import { formatTable } from '../../cli/output/table.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import {
   chooseProfile,
   type ProfileFlags,

@@ -6,8 +6,8 @@
 import { basename } from 'node:path';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import type { Output } from '../../cli/output/output.ts';
-import { formatTable } from '../../cli/output/table.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { Client } from '../../client/client.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';

@@ -1,7 +1,7 @@
 /** Process entry: `main.js <config> <data> <run> <release>` moves this machine to a build, and writes down how that went. */
 
-import { systemClock } from '../../api/meta/clock.ts';
-import { processLogger } from '../../api/meta/process-logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { processLogger } from '../../lib/process-logger.ts';
 import { machineHome } from '../machines/machine-home.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
 

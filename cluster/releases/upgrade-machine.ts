@@ -8,7 +8,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';

@@ -2,7 +2,7 @@
  * How many tasks a job with `spec.scale` has next, and why. Pure. Between its limits the recommender decides; to none and
  * back, whether anybody connects to its services.
  */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts';
 import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/limits/metrics.ts';

@@ -3,7 +3,7 @@ import { acmeRecord } from '../../api/kinds/foreign/certificate-names.ts';
 import type { ConfigMap } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { certificatesIn, readCertificate } from '../../api/meta/certificates/certificate.ts';
-import { isHttpsUrl } from '../../api/meta/https-url.ts';
+import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ChallengeType } from './acme/order.ts';
 
 export interface AcmeSettings {

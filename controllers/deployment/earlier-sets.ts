@@ -4,7 +4,7 @@
  */
 import { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import { controllerOf, keyOf, ownerReference } from '../../api/meta/object-meta.ts';
-import { resolveCount } from '../../api/meta/percent.ts';
+import { resolveCount } from '../../lib/percent.ts';
 import type { Caches, KeyMapping, ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { PodCounts } from '../workloads/pod-counts.ts';

@@ -7,7 +7,7 @@ import { allowedBy } from '../../api/kinds/policies/judge.ts';
 import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
-import { familyOf } from '../../api/meta/ip-address.ts';
+import { familyOf } from '../../lib/ip-address.ts';
 import type { Server } from './routes.ts';
 
 export interface Keepers {

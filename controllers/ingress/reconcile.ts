@@ -21,7 +21,7 @@ import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
-import { familyOf } from '../../api/meta/ip-address.ts';
+import { familyOf } from '../../lib/ip-address.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';

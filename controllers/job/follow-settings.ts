@@ -23,7 +23,7 @@ import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Caches, KeyMapping, ReconcileContext, Result } from '../../client/controller.ts';
-import { RecentMap } from '../../client/recent-map.ts';
+import { RecentMap } from '../../lib/recent-map.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
 type Setting = ConfigMap | Secret;

@@ -9,7 +9,7 @@
  */
 import { admittedTasks, firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { resolveCount } from '../../api/meta/percent.ts';
+import { resolveCount } from '../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
 import { isUnproven, withKeptVersion } from './kept-version.ts';
 import type { Action, DeleteReason, DeleteTask, Plan } from './plan.ts';

@@ -8,7 +8,7 @@ import {
   parseRange,
   rangeFamily,
   rangeOfAddress,
-} from '../../api/meta/ip-address.ts';
+} from '../../lib/ip-address.ts';
 
 export type AddressPool = readonly AddressRange[];
 

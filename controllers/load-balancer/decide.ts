@@ -22,7 +22,7 @@ import {
   familyNames,
   familyOf,
   isInRange,
-} from '../../api/meta/ip-address.ts';
+} from '../../lib/ip-address.ts';
 import { byAge } from '../by-age.ts';
 import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
 

@@ -20,7 +20,7 @@ import {
   generationChanged,
   type ReconcileContext,
 } from '../../client/controller.ts';
-import { RecentMap } from '../../client/recent-map.ts';
+import { RecentMap } from '../../lib/recent-map.ts';
 import { decideEndpoints } from '../endpoints/decide.ts';
 import { writeSlices } from '../endpoints/slice-writes.ts';
 import { peerAddresses } from './decide.ts';

@@ -22,7 +22,7 @@ import {
   rangeFamily,
   rangeOfAddress,
   rangeText,
-} from '../../api/meta/ip-address.ts';
+} from '../../lib/ip-address.ts';
 import type { ClusterRange } from './cluster-range.ts';
 
 interface Problem {

@@ -8,7 +8,7 @@ import { taints } from '../../api/kinds/nodes/taints.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
 import { disconnectedCondition } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';

@@ -5,9 +5,9 @@
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../../client/client.ts';
 import type { Informers } from '../../client/controller.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';

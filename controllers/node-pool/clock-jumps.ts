@@ -3,7 +3,7 @@
  * clock jumps, these times jump with it: no machine is given up early, and no provider is left alone for as long as the jump.
  */
 import type { NodePool } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { longestPauseMs } from './machine-step.ts';
 

@@ -2,7 +2,7 @@
  * What a pool has, what it asks for next, and what is to be done about its machines. Pure: the status is to be written
  * first, so that whoever goes on after a crash knows of every machine that was ever asked for.
  */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { machinesLacking } from '../../api/kinds/nodes/pool-arrivals.ts';
 import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
 import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';

@@ -10,7 +10,7 @@
  */
 import type { Machine, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { backoffMs } from '../../api/meta/loop.ts';
+import { backoffMs } from '../../lib/loop.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 
 /** How a call for a machine ended. */

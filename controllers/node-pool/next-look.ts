@@ -1,5 +1,5 @@
 /** When there is something to decide about a pool though nothing has changed. Pure. */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { overdueAfterSeconds } from '../../api/kinds/nodes/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 

@@ -7,7 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { wordsOf } from '../node-pool/provider/request.ts';
 import { type Outgoing, portOf } from '../outgoing/outgoing.ts';

@@ -7,7 +7,7 @@
  *
  * Units that only pools have room for are made shortly before its time, and given up after it: machines cost meanwhile.
  */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';

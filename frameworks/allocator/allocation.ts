@@ -4,7 +4,7 @@
  */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import { type Random, shuffled } from '../../api/meta/random.ts';
+import { type Random, shuffled } from '../../lib/random.ts';
 import { isFor, ownerOf, plainRoom, reservedAs, reservedFor } from '../reservations/reserved-room.ts';
 import type { FrameworkView, NodeView, Unwanted } from './cell-view.ts';
 import type { News } from './news.ts';

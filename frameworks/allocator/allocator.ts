@@ -6,9 +6,9 @@
  *
  * This room: which framework is offered which room, and for how long.
  */
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
-import type { Random } from '../../api/meta/random.ts';
+import type { Random } from '../../lib/random.ts';
 import { allocate } from './allocation.ts';
 import { FrameworkView, NodeView } from './cell-view.ts';
 import { News } from './news.ts';

@@ -2,7 +2,7 @@
  * Frameworks that let offers run out, and keep them from others so: for a while they have only half as many at a time as
  * they had then, and half of that when they do it again.
  */
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 interface Limit {
   most: number;

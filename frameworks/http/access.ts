@@ -5,7 +5,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isLoopback } from '../../api/meta/ip-address.ts';
+import { isLoopback } from '../../lib/ip-address.ts';
 import { LocalCallers } from '../../client/transport/local-caller.ts';
 import { type MesosRequest, Refusal } from './answer.ts';
 

@@ -1,8 +1,8 @@
 /** What each call of a scheduler does. Session says which may run beside each other; their answers are out already. */
 import { Task } from '../../api/kinds/resources.ts';
 import { type ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { Filters, Operation, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';

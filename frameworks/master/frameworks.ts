@@ -5,7 +5,7 @@
 import { Framework } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { FrameworkInfo } from '../../client/mesos/messages.ts';

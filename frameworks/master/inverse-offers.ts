@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { InverseOffer, Unavailability, Value } from '../../client/mesos/messages.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { originOf } from '../tasks/origin.ts';

@@ -7,10 +7,10 @@
 import { randomUUID } from 'node:crypto';
 import type { Framework, Task } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
-import type { Clock, Timer } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
-import type { Random } from '../../api/meta/random.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
+import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import type { MasterInfo, SchedulerCall } from '../../client/mesos/messages.ts';
 import type { RoleAccess } from '../http/acls.ts';

@@ -3,8 +3,8 @@
  * acknowledged. What has ended and is acknowledged is noted on the task; everything else follows from its state.
  */
 import type { Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import type { Change } from '../../client/informer.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';

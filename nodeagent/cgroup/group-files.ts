@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 
 /** File name to value, in the order they must be written; some kernels do not have every file. */
 export type GroupSettings = [file: string, value: string, when?: 'if there'][];

@@ -1,7 +1,7 @@
 /** What both versions of the kernel's control groups have in common: where they are, how a node's are made, and who runs on which cores. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { inhabitedGroup, readIfThere } from './group-files.ts';
 import { type CreateGroup, createGroup } from './group-tools.ts';
 

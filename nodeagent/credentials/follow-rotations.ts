@@ -14,9 +14,9 @@ import {
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Renewal } from '../../client/access/certificate-renewal.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
 import { requestCertificate } from '../../client/access/requested-certificate.ts';

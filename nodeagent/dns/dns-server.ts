@@ -6,7 +6,7 @@
  */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { type Answering, answerMessage } from './dns-message.ts';
 import { FrameReader, framed } from './forwarder.ts';
 

@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 export interface ForwarderOptions {
   /** Looked up for each question: a node may learn of them after its agent has started. */

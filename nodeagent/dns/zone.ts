@@ -16,8 +16,8 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
-import { canonicalAddress } from '../../api/meta/ip-address.ts';
-import type { Random } from '../../api/meta/random.ts';
+import { canonicalAddress } from '../../lib/ip-address.ts';
+import type { Random } from '../../lib/random.ts';
 
 export interface ServiceNames {
   /** Whether what is not here does not exist. */

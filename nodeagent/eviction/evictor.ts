@@ -6,10 +6,10 @@
  * This room: when a node itself ends tasks.
  */
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
 import { type Eviction, isOver, longestEvictionSeconds, type TaskRecord } from '../task/task-record.ts';
 import {

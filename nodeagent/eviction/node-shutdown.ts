@@ -8,8 +8,8 @@
  * next, with the machine, is ready again. An agent that merely ends leaves its tasks alone.
  */
 import { firstToGo } from '../../api/kinds/jobs/priority-bands.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {

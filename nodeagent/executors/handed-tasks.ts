@@ -1,7 +1,7 @@
 /** The handed tasks of the node, each in a file of its own: `<root>/handed/<uid>.json`, replaced whole. */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { HandedTask } from './handed-task.ts';
 
 const suffix = '.json';

@@ -1,6 +1,6 @@
 /** One executor as its agent sees it: where it calls, whether it listens, and since when it does not. */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type {
   ExecutorCall,
   ExecutorEvent,

@@ -14,7 +14,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { basename, join } from 'node:path';
 import { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';

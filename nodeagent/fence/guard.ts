@@ -9,7 +9,7 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { startDetached } from '../runtime/detached-process.ts';
 import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { fetchFiles } from './fetch-files.ts';
 import { cachedCopy } from './file-cache.ts';
 import { fileWishes } from './file-wish.ts';

@@ -4,7 +4,7 @@
  */
 import type { FileHandle } from 'node:fs/promises';
 import { createInflateRaw } from 'node:zlib';
-import type { TarEntry } from '../../client/tar/tar-reader.ts';
+import type { TarEntry } from '../../lib/tar/tar-reader.ts';
 
 const endMark = 0x06054b50;
 const entryMark = 0x02014b50;

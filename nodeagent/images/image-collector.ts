@@ -3,9 +3,9 @@
  * reached (kubelet's image garbage collection). Others who need room ask with `freeSpace`.
  */
 import { statfs } from 'node:fs/promises';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { type Collected, collectImages } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 

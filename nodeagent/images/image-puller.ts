@@ -7,8 +7,8 @@
  */
 import { type ImageName, normalText, parseReference, pinned } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import { InFlightLimit } from '../../api/meta/in-flight-limit.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { readAccess } from './image-access.ts';
 import { lookUp } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';

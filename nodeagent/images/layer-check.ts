@@ -7,8 +7,8 @@
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
-import type { TarHeader } from '../../client/tar/tar-header.ts';
-import { readTar } from '../../client/tar/tar-reader.ts';
+import type { TarHeader } from '../../lib/tar/tar-header.ts';
+import { readTar } from '../../lib/tar/tar-reader.ts';
 import { plainBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 

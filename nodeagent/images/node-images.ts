@@ -1,6 +1,6 @@
 /** The images of one node, with all that looks after them: pulls, collection, preloading, administrators' requests. */
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { containerSpec, type TaskRecord } from '../task/task-record.ts';
 import { preloadImages } from './archives/preload.ts';
 import { BlobUploads } from './blob-uploads.ts';

@@ -4,9 +4,9 @@
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 export interface KeptLogsOptions {

@@ -1,7 +1,7 @@
 /** Tells when a log may have grown: by inotify where the kernel has room for it, in any case after a while. */
 import type { FSWatcher } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { watchDirectory } from '../watch-directory.ts';
 
 /** Also how soon it is seen that the container, or the wish to follow it, is over. */

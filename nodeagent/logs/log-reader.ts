@@ -5,7 +5,7 @@
  * its successor is opened.
  */
 import { type FileHandle, open, stat } from 'node:fs/promises';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { LogChanges } from './log-changes.ts';
 import { rotatedPaths } from './log-files.ts';
 import { type LogEntry, type LogFormat, LogLines, LogPrinter } from './log-lines.ts';

@@ -5,7 +5,7 @@
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { countOf, flagOf } from '../../api/meta/query-values.ts';
 import { endOf, type HttpReply, type HttpServer, queryOf } from '../../client/transport/http-server.ts';
 import type { Runtime } from '../runtime/runtime.ts';

@@ -5,8 +5,8 @@
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
 import { copyFile, rename, rm, stat } from 'node:fs/promises';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { ContainerLife, TaskRecord } from '../task/task-record.ts';
 import { keepEnd } from './log-cut.ts';

@@ -2,7 +2,7 @@
  * The log of a container over its restarts: of one start, and where that is wished, of the next as soon as there is
  * one, until the container is over for good.
  */
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import { type LogQuery, readLog } from './log-reader.ts';
 import { type LogPlace, logSource } from './log-source.ts';

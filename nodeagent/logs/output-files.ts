@@ -4,8 +4,8 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import type { NodeFacts } from '../node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';

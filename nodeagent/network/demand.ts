@@ -4,9 +4,9 @@
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';

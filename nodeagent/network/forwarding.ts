@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Family } from '../../api/meta/ip-address.ts';
+import type { Family } from '../../lib/ip-address.ts';
 
 const files = { 4: 'ipv4/ip_forward', 6: 'ipv6/conf/all/forwarding' } as const;
 

@@ -1,6 +1,6 @@
 /** The two halves of a connection that was held: to the task, and between the task and the client. */
 import { connect, type Socket } from 'node:net';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 /** `10.0.0.1 . 8080`, as in the rules of services. Undefined when nobody listens there. */
 export function connectTo(target: string, clock: Clock): Promise<Socket | undefined> {

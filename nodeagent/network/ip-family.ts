@@ -1,7 +1,7 @@
 /** What differs between IPv4 and IPv6 in the words of the kernel's tools. All else of the network is written once, for both. */
 
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';
-import { type Family, familyOf, rangeFamily } from '../../api/meta/ip-address.ts';
+import { type Family, familyOf, rangeFamily } from '../../lib/ip-address.ts';
 
 export interface FamilyWords {
   family: Family;

@@ -3,7 +3,7 @@
  * rules: without one, whoever is on the node's own network gets "network is unreachable" where there is no default route.
  */
 import { readFile } from 'node:fs/promises';
-import { addressText, isInRange, parseRange } from '../../api/meta/ip-address.ts';
+import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { familyWords, wordsOf } from './ip-family.ts';
 

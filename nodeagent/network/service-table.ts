@@ -12,7 +12,7 @@
  *   unreachable  what nobody listens on: refused at once, as a machine without a listener does
  */
 import { createHash } from 'node:crypto';
-import { hostAndPort } from '../../api/meta/ip-address.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import { type FamilyWords, familyWords } from './ip-family.ts';
 import { useOfServices } from './service-use.ts';
 import type { ServicePortRule } from './virtual-ips.ts';

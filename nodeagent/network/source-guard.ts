@@ -12,10 +12,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../api/meta/api-error.ts';
-import { InFlightLimit } from '../../api/meta/in-flight-limit.ts';
-import { familyOf, rangeOfAddress } from '../../api/meta/ip-address.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop, type LoopOptions } from '../../api/meta/loop.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop, type LoopOptions } from '../../lib/loop.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { type TaskLink, taskLinks } from './task-networks.ts';
 

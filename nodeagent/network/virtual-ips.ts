@@ -14,7 +14,7 @@ import {
   networkOf,
   rangeFamily,
   rangeText,
-} from '../../api/meta/ip-address.ts';
+} from '../../lib/ip-address.ts';
 import { isReady } from '../dns/zone.ts';
 import { familyWords } from './ip-family.ts';
 

@@ -9,10 +9,10 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Family } from '../../api/meta/ip-address.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { type Random, systemRandom } from '../../api/meta/random.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Family } from '../../lib/ip-address.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type Random, systemRandom } from '../../lib/random.ts';
 import { connectTo, relay } from './held-connection.ts';
 import { familyWords, ofFamily } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';

@@ -4,7 +4,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { qualifiedNameError } from '../../api/meta/names.ts';
 
 export interface DeviceNode {

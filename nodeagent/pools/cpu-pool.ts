@@ -8,8 +8,8 @@
  * This room: cores and devices that tasks have to themselves.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
 import { chooseCpus, ownCpuCount } from './choose-cpus.ts';

@@ -1,6 +1,6 @@
 /** The pool of cores, where the agent's flags want one. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Reserves } from '../allocatable.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';

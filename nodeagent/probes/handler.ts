@@ -10,7 +10,7 @@ import type { Handler, HttpGet } from '../../api/kinds/tasks/task-probes.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
-import { type Clock, sleep as pause } from '../../api/meta/clock.ts';
+import { type Clock, sleep as pause } from '../../lib/clock.ts';
 import { withKnownVariables } from '../hooks/variable-references.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { dial, type Peer } from './dial.ts';

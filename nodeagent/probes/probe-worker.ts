@@ -5,9 +5,9 @@
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import {
   activeProbes,
   countOutcome,

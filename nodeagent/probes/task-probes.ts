@@ -6,8 +6,8 @@
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';

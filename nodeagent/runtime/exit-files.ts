@@ -7,9 +7,9 @@
 import { type FSWatcher, readFileSync, statSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { watchDirectory } from '../watch-directory.ts';
 
 export interface Exit {

@@ -1,5 +1,5 @@
 /** The driver that was chosen, opened. What only the engine's driver needs is loaded with it. */
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { OciRuntime } from './oci/oci-runtime.ts';
 import { PrivateFileScan } from './oci/private-file-scan.ts';

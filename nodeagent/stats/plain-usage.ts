@@ -4,7 +4,7 @@
  *
  * Invariant: CPU time never goes back, though processes and containers end.
  */
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { type ProcessRow, processTable } from './process-table.ts';

@@ -8,9 +8,9 @@
  * This room: what tasks and the node use, measured and told.
  */
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';

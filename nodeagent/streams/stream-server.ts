@@ -15,8 +15,8 @@ import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { socketOptions, streamProtocols } from '../../api/meta/streams/stream-channels.ts';
 import {
   agreedProtocol,

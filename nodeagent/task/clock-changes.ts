@@ -2,7 +2,7 @@
  * A record tells by the wall clock until when something is waited for, because that outlives the agent. When somebody
  * sets that clock, these times move along: back-off and grace are as long as they were meant to be.
  */
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { longestDelayMs } from './restart-policy.ts';
 import type { TaskRecord } from './task-record.ts';
 

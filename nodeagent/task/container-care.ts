@@ -2,8 +2,8 @@
  * What a running container gets besides running: its postStart hook, its probes, new resources, a network that is
  * whole, and before its end its preStop hook. Part of the runner's turn: it changes the record only while `attend` or `prepareEnd` runs.
  */
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';

@@ -6,7 +6,7 @@
  * not know of.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { type Outcome, runHandler, type TaskPlace, type WordsOf } from '../probes/handler.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 

@@ -1,5 +1,5 @@
 /** Keeps the file of one task's record up to date. A full disk stops no task: what found no room is written later. */
-import type { Logger } from '../../api/meta/logger.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { TaskRecord } from './task-record.ts';
 import type { TaskRecords } from './task-records.ts';
 

@@ -3,7 +3,7 @@
  * its volumes may be in. If one was lost while no agent looked, what still runs ends, and the task begins anew with its
  * init containers, as kubelet does when a sandbox is lost.
  */
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { NodeFacts } from '../node-facts.ts';
 import { beginAnew } from './task-order.ts';

@@ -8,10 +8,10 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
-import type { InFlightLimit } from '../../api/meta/in-flight-limit.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { removeTaskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';

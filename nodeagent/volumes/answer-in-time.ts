@@ -1,6 +1,6 @@
 /** A container that is to start, or to end, does not wait long for an API server that is away. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 
 const maxWaitMs = 5000;
 

@@ -8,7 +8,7 @@ import { chmod, mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { dataMissingAnnotation, hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { answerInTime } from './answer-in-time.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';

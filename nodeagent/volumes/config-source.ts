@@ -4,7 +4,7 @@
  */
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { answerInTime } from './answer-in-time.ts';
 

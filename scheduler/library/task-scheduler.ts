@@ -6,7 +6,7 @@
  * What it has assigned counts as running until it hears that it ended. It starts nothing and asks nobody.
  */
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../api/meta/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Offer } from '../../client/framework/offer.ts';
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 import type { Batch } from '../batch.ts';

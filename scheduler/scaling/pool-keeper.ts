@@ -10,11 +10,11 @@
 import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
-import type { Logger } from '../../api/meta/logger.ts';
-import { Loop } from '../../api/meta/loop.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Random } from '../../api/meta/random.ts';
+import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import type { Change, Informer } from '../../client/informer.ts';

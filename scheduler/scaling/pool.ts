@@ -3,7 +3,7 @@
  *
  * This room: how many machines a cell should have; decided here, fetched and returned by a controller.
  */
-import { durationMs } from '../../api/kinds/human-duration.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { templateNode } from '../../api/kinds/nodes/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';

@@ -4,7 +4,7 @@
  * so that a lucky order does not count. A few picky tasks (0.2 %) may stay pending.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { seededRandom, shuffled } from '../../api/meta/random.ts';
+import { seededRandom, shuffled } from '../../lib/random.ts';
 import { Profile } from '../core/profile.ts';
 import { unbound } from '../placed-task.ts';
 import { simulate } from './simulation.ts';

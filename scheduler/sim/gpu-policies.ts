@@ -2,7 +2,7 @@
  * Placement policies of the GPU study, as in Weng et al. (USENIX ATC'23): a score per node, a whole number of
  * at least 0, the highest wins, ties go to the smallest name; and the device that a task of a part of a GPU shares.
  */
-import type { Random } from '../../api/meta/random.ts';
+import type { Random } from '../../lib/random.ts';
 import { Fragmentation } from './fragmentation.ts';
 import { type GpuCell, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cell.ts';
 

@@ -6,7 +6,7 @@
  * Scores are kept per shape and recomputed for the nodes that changed since that shape's last arrival:
  * the result is that of scoring every node every time, with a thirtieth of the work.
  */
-import { type Random, shuffled } from '../../api/meta/random.ts';
+import { type Random, shuffled } from '../../lib/random.ts';
 import { DecisionHash } from '../core/cell/decision-hash.ts';
 import { GpuCell, type GpuNode, type GpuShape, isShared } from './gpu-cell.ts';
 import type { GpuPolicy } from './gpu-policies.ts';

@@ -4,7 +4,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
 import { Discovery } from '../../cli/objects/discovery.ts';
 import { runProgram } from '../../cli/program.ts';
-import { processTerminal } from '../../cli/tasks/terminal.ts';
+import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { Client } from '../../client/client.ts';
 import {
   onClock,

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { humanDuration } from '../../api/kinds/human-duration.ts';
-import { age, parseDuration } from '../../cli/output/age.ts';
+import { humanDuration } from '../../lib/duration.ts';
+import { age, parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../cli/output/failure.ts';
-import { printable, printableLog, processOutput, styled } from '../../cli/output/output.ts';
+import { printable, printableLog, processOutput, styled } from '../../lib/terminal/output.ts';
 import { parseOutputFormat } from '../../cli/output/output-format.ts';
 import { sortRows } from '../../cli/output/row-order.ts';
-import { formatTable, TableWriter } from '../../cli/output/table.ts';
+import { formatTable, TableWriter } from '../../lib/terminal/table.ts';
 import type { TableColumn } from '../../cli/output/table-source.ts';
 import { headerCells, rowCells } from '../../cli/output/table-view.ts';
 

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import { createAuthenticator } from '../../api/server/access/authenticate.ts';
 import { type ApiServer, createApiServer } from '../../api/server/server.ts';

@@ -1,5 +1,5 @@
 /** What the SDK's tests run on: each test that takes a cluster runs on all of these. */
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import { testCluster } from '../../cluster/test-cluster.ts';
 import { FakeCluster } from './fake-cluster.ts';

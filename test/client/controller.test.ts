@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Node, Secret } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
-import { seededRandom } from '../../api/meta/random.ts';
+import { seededRandom } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import {
   type ControllerDefinition,

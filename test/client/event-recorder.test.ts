@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Event } from '../../api/kinds/resources.ts';
-import type { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { EventRecorder } from '../../client/event-recorder.ts';
 import { FaultyClient, settle, until } from '../../client/testing/index.ts';

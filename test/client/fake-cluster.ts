@@ -5,7 +5,7 @@
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../api/meta/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import {
   type AnyObject,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { SimilarEvents } from '../../client/similar-events.ts';
 
 /** `a1` is message 1 of group a; `+90` lets so many seconds pass. */

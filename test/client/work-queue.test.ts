@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { seededRandom } from '../../api/meta/random.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { WorkQueue } from '../../client/work-queue.ts';
 import { cpuMs } from '../kit/time-spent.ts';
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { Job, Lease, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { microTimestamp } from '../../api/meta/object-meta.ts';
 import { masterLease } from '../../client/framework/master-address.ts';
 import { dashboard } from '../../cluster/dashboard/dashboard.ts';

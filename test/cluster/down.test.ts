@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
-import { systemClock, VirtualClock } from '../../api/meta/clock.ts';
+import { systemClock, VirtualClock } from '../../lib/clock.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { type ClusterHome, clusterHome, createHome, writeJson } from '../../cluster/cluster-home.ts';
 import { down } from '../../cluster/down.ts';

@@ -2,7 +2,7 @@
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { type HttpServer, httpServer } from '../../client/transport/http-server.ts';
 import { SharedAnswers } from '../../cluster/dashboard/shared-answers.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, Node } from '../../api/kinds/resources.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { microTimestamp } from '../../api/meta/object-meta.ts';
 import { type ClusterHome, clusterHome, createHome, writeJson } from '../../cluster/cluster-home.ts';
 import { status } from '../../cluster/status.ts';

@@ -1,7 +1,7 @@
 /** What `gantry why` says to those who may read their namespace, and not the whole cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Job, RoleBinding, Task } from '../../api/kinds/resources.ts';
-import type { Output } from '../../cli/output/output.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import { whyQueued } from '../../cluster/questions/queue-why.ts';
 import { why } from '../../cluster/questions/what-if.ts';

@@ -5,8 +5,8 @@
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import { createAuthenticator } from '../../api/server/access/authenticate.ts';
 import {

@@ -1,7 +1,7 @@
 /** Controllers that lead again, as after a renewal that came too late. */
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import { SharedInformers } from '../../client/shared-informers.ts';
 import { FaultyClient } from '../../client/testing/index.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Event, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { signal } from '../../cluster/machine/process-identity.ts';
 import { removeNodeRoutes } from '../../nodeagent/network/routes/node-routes.ts';
 import { removeSourceTable } from '../../nodeagent/network/source-guard.ts';

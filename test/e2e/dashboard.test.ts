@@ -1,7 +1,7 @@
 /** The dashboard in a real browser, beside a real cluster. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { startBrowser } from '../kit/browser.ts';
 import type { Lines } from '../kit/lines.ts';
 import { LocalCluster } from './local-cluster.ts';

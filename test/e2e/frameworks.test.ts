@@ -2,7 +2,7 @@
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { framework } from '../../client/index.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
 import { eventually } from '../kit/eventually.ts';

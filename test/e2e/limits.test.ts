@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 

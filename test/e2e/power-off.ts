@@ -1,7 +1,7 @@
 /** Pulls the plug of one node: its supervisor lets go of it, then agent, shims and containers die at once. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { writeJson } from '../../cluster/cluster-home.ts';
 import { signal } from '../../cluster/machine/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';

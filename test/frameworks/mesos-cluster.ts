@@ -1,7 +1,7 @@
 /** Masters beside an API server in this process, and schedulers that speak Mesos' JSON to them; all on one virtual clock. */
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
-import { seededRandom } from '../../api/meta/random.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
 import type { Client } from '../../client/client.ts';
 import type {

@@ -2,7 +2,7 @@
  * Waiting for what real processes bring about. The limit is for what never comes: many times what anything takes on an
  * idle machine, so that a busy one fails no test, and shorter than a test's own, so that a failure says what it waited for.
  */
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 
 /** For `vi.waitFor` and `expect.poll`, whose own limit is one second. */
 export const patience = { timeout: 90_000, interval: 20 };

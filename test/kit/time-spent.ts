@@ -1,5 +1,5 @@
 /** Bounds of time that hold on a busy machine too. How fast something is, is for the benchmarks to say. */
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 
 /**
  * How many milliseconds something takes at best, of up to three tries: whatever else runs may hold up any one of them.

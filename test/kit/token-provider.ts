@@ -3,7 +3,7 @@ import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from 'jose';
-import { providerFetch } from '../../api/meta/provider-fetch.ts';
+import { providerFetch } from '../../lib/provider-fetch.ts';
 import { createCertificateAuthority, issueCertificate } from '../../api/server/access/pki.ts';
 
 export const clientId = 'gantry-cli';

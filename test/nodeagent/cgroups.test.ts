@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { CgroupsV1, settingsV1 } from '../../nodeagent/cgroup/cgroups-v1.ts';
 import { CgroupsV2, cpuWeight, settingsV2 } from '../../nodeagent/cgroup/cgroups-v2.ts';
 import { limitsSwap } from '../../nodeagent/cgroup/group-files.ts';

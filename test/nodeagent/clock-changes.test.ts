@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { ClockChanges } from '../../nodeagent/task/clock-changes.ts';
 import { decideTask } from '../../nodeagent/task/decide-task.ts';
 import type { ContainerLife } from '../../nodeagent/task/task-record.ts';

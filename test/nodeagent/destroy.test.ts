@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
 import { UnconfinedRuntime } from '../../nodeagent/runtime/unconfined-runtime.ts';
 import { TaskRecords } from '../../nodeagent/task/task-records.ts';

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Handler } from '../../api/kinds/tasks/task-probes.ts';
-import { systemClock, VirtualClock } from '../../api/meta/clock.ts';
+import { systemClock, VirtualClock } from '../../lib/clock.ts';
 import { maxAnswerBytes, runHandler, type TaskPlace } from '../../nodeagent/probes/handler.ts';
 import { container } from '../kit/nodeagent-objects.ts';
 

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { KeptLogs } from '../../nodeagent/logs/kept-logs.ts';
 import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
 

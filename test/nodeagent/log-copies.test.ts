@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { seededRandom } from '../../api/meta/random.ts';
+import { seededRandom } from '../../lib/random.ts';
 import type { Archive } from '../../nodeagent/logs/archive/archive.ts';
 import { copiedLog } from '../../nodeagent/logs/archive/copied-log.ts';
 import { intoArchive } from '../../nodeagent/logs/archive/log-copier.ts';

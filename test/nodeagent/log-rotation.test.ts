@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { logPaths } from '../../nodeagent/logs/log-files.ts';
 import { readLog } from '../../nodeagent/logs/log-reader.ts';
 import { logRotation, rotateLog } from '../../nodeagent/logs/log-rotation.ts';

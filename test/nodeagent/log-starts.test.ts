@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { sleep, systemClock } from '../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { readStarts, type StartsQuery } from '../../nodeagent/logs/log-starts.ts';
 import { patience } from '../kit/eventually.ts';
 import { record, task, testUid } from '../kit/nodeagent-objects.ts';

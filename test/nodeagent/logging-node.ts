@@ -1,7 +1,7 @@
 import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { copiedLog } from '../../nodeagent/logs/archive/copied-log.ts';
 import { DirectoryArchive } from '../../nodeagent/logs/archive/directory-archive.ts';
 import { intoArchive, LogCopier } from '../../nodeagent/logs/archive/log-copier.ts';

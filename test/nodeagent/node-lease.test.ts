@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { interceptClient } from '../../client/client-interceptor.ts';
 import { FaultyClient } from '../../client/testing/index.ts';

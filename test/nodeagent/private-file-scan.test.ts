@@ -3,8 +3,8 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { findPrivatePaths } from '../../nodeagent/runtime/oci/node-files.ts';
 import { PrivateFileScan, scanIntervalMs } from '../../nodeagent/runtime/oci/private-file-scan.ts';
 import { eventually } from '../kit/eventually.ts';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Probe } from '../../api/kinds/tasks/task-probes.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { firstHealth } from '../../nodeagent/probes/decide-probe.ts';
 import { ProbeWorker } from '../../nodeagent/probes/probe-worker.ts';
 import { container } from '../kit/nodeagent-objects.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { ConfigSource } from '../../nodeagent/volumes/config-source.ts';
 import { projectedFiles, writeProjected } from '../../nodeagent/volumes/projected-files.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
 import { nodeInfo } from '../../nodeagent/machine.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../../nodeagent/node-facts.ts';
 import { DevicePool } from '../../nodeagent/pools/device-pool.ts';
 import { decideTask } from '../../nodeagent/task/decide-task.ts';

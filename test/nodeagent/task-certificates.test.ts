@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { TaskCertificates } from '../../nodeagent/volumes/task-certificates.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';

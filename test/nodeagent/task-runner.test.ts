@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { InFlightLimit } from '../../api/meta/in-flight-limit.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Cgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import type { TaskNetworks } from '../../nodeagent/network/task-networks.ts';
 import type { NodeFacts } from '../../nodeagent/node-facts.ts';

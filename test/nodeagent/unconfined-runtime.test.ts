@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { ContainerSpec } from '../../nodeagent/runtime/runtime.ts';
 import { UnconfinedRuntime } from '../../nodeagent/runtime/unconfined-runtime.ts';
 import { eventually } from '../kit/eventually.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { taskReferences } from '../../api/kinds/tasks/task-references.ts';
 import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { validateVolumes } from '../../api/kinds/tasks/task-volumes.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import type { NodeFacts } from '../../nodeagent/node-facts.ts';
 import { TaskCertificates } from '../../nodeagent/volumes/task-certificates.ts';

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { givesHope } from '../../scheduler/core/hints.ts';

@@ -1,6 +1,6 @@
 /** Tasks nobody can place and nodes that shrink: a clear reason, nothing over-committed, and the others go on. */
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { givesHope } from '../../scheduler/core/hints.ts';

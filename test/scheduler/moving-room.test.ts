@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Job } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { roomByMoves } from '../../scheduler/moving-room.ts';

@@ -1,7 +1,7 @@
 /** Why a task waits is written to it, whatever happens to its versions. */
 import { expect, test } from 'vitest';
 import { Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { FaultyClient } from '../../client/testing/index.ts';

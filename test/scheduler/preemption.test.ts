@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { feasible } from '../../scheduler/core/plugin.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import type { Batch, Displacement } from '../../scheduler/batch.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';

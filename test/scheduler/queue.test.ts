@@ -1,6 +1,6 @@
 /** The queue on a virtual clock. What it has in common with kube-scheduler's is in peers/kube-queue.json. */
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import type { ClusterEvent } from '../../scheduler/core/plugin.ts';
 import { prioritySort } from '../../scheduler/core/plugins/priority-sort.ts';

@@ -3,7 +3,7 @@
  * pkg/scheduler/framework/plugins/noderesources/most_allocated_test.go (the mirror of least_allocated_test.go).
  */
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { DecisionHash } from '../../scheduler/core/cell/decision-hash.ts';
 import { NodeTable } from '../../scheduler/core/cell/node-table.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';

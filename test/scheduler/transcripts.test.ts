@@ -7,7 +7,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/tasks/task.ts';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { givesHope } from '../../scheduler/core/hints.ts';

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { seededRandom } from '../../api/meta/random.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
 import { nodeOf, type TaskWords, taskOf } from './cell.ts';
 

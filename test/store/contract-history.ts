@@ -1,6 +1,6 @@
 /** Point 15: a history of concurrent clients has one explanation. */
 import { describe, expect, test } from 'vitest';
-import { seededRandom } from '../../api/meta/random.ts';
+import { seededRandom } from '../../lib/random.ts';
 import type { Backend } from './backend.ts';
 import { checkHistory, recordClients } from './history-checker.ts';
 import { WatchRecorder } from './watch-recorder.ts';

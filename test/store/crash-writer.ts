@@ -2,8 +2,8 @@
  * A process to be killed: writes pairs of keys to an embedded store, 32 at a time, and says of each what
  * was acknowledged: one line `revision first second value`.
  */
-import { systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { openEmbeddedStore } from '../../api/store/embedded-store.ts';
 import { put, write } from './backend.ts';
 

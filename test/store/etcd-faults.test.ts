@@ -4,9 +4,9 @@
  */
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { systemClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
-import { seededRandom } from '../../api/meta/random.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { EtcdStore } from '../../api/store/etcd-store.ts';
 import type { Revision, Store } from '../../api/store/store.ts';
 import { TestEtcd } from '../kit/etcd.ts';

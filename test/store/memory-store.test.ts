@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import { put, write } from './backend.ts';
 import { storeContract } from './contract.ts';

@@ -1,5 +1,5 @@
 /** Waiting for real servers without guessing how long they take. */
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import type { Revision, Store } from '../../api/store/store.ts';
 
 /** Resolves when the key exists. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../api/meta/clock.ts';
-import { silentLogger } from '../../api/meta/logger.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import { startCompaction } from '../../api/store/periodic-compaction.ts';
 import { put, write } from './backend.ts';

@@ -7,7 +7,7 @@ import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import type { Happening } from '../../api/kinds/journal-entry.ts';
 import type { MeasuredThing, Measurements } from '../../api/kinds/measurements.ts';
-import { systemClock } from '../../api/meta/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { Answer } from '../parts.tsx';
 import { usePolled } from '../polled.ts';
 import { Chart } from './chart.tsx';

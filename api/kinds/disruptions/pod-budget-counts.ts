@@ -3,7 +3,7 @@
  * which shows it. Pure; loads no schema.
  */
 import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
-import { resolveCount } from '../../meta/percent.ts';
+import { resolveCount } from '../../../lib/percent.ts';
 import type { Job } from '../jobs/job.ts';
 import { wantedAtOnce } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';

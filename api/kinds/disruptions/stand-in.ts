@@ -7,7 +7,7 @@
  * This room: tasks that end or move by choice, and how many may.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
-import { resolveCount } from '../../meta/percent.ts';
+import { resolveCount } from '../../../lib/percent.ts';
 import type { Job } from '../jobs/job.ts';
 import { isFinished, progressSeconds, wantedTasks } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';

@@ -4,7 +4,7 @@
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
-import { isIpAddress } from '../../meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from './message-kind.ts';

@@ -3,7 +3,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
-import { humanDuration } from '../human-duration.ts';
+import { humanDuration } from '../../../lib/duration.ts';
 import { count, flag, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import { scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
 

@@ -4,7 +4,7 @@
  * so many minutes or hours goes on as before.
  */
 import { Cron } from 'croner';
-import { Memo } from '../../meta/memo.ts';
+import { Memo } from '../../../lib/memo.ts';
 
 export interface Schedule {
   schedule: string;

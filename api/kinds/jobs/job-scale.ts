@@ -5,7 +5,7 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
-import { durationError, durationMs } from '../human-duration.ts';
+import { durationError, durationMs } from '../../../lib/duration.ts';
 import { behaviorCauses, behaviorShape } from '../scaling-behavior.ts';
 import {
   closedObject,

@@ -1,6 +1,6 @@
 /** Plain facts of a job, for clients that do not load its schema. */
 import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
-import { resolveCount } from '../../meta/percent.ts';
+import { resolveCount } from '../../../lib/percent.ts';
 
 interface WantedCounts {
   type: 'Service' | 'PerNode' | 'Batch';

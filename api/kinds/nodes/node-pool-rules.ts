@@ -1,10 +1,10 @@
 /** What must hold between the fields of a NodePool. */
 import { type Cause, causeIf } from '../../meta/api-error.ts';
-import { isLoopback } from '../../meta/ip-address.ts';
+import { isLoopback } from '../../../lib/ip-address.ts';
 import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
 import { caBundleCauses, requiredValue } from '../causes.ts';
-import { durationError, durationMs } from '../human-duration.ts';
+import { durationError, durationMs } from '../../../lib/duration.ts';
 import { machineLabel, poolLabel } from './node-labels.ts';
 import type { NodePool, ProviderCall } from './node-pool-schema.ts';
 

@@ -1,5 +1,5 @@
 /** Ranges as people write them in network policies: `172.17.5.3/16` is that whole network. */
-import { type AddressRange, networkOf } from '../../meta/ip-address.ts';
+import { type AddressRange, networkOf } from '../../../lib/ip-address.ts';
 
 /** Whether it is a part of `whole`, and not all of it. */
 export function isWithin(part: AddressRange, whole: AddressRange): boolean {

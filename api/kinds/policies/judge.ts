@@ -1,5 +1,5 @@
 /** Whether a connection is allowed, and by which rule of which policy: what the kernel decides by the rules that agents make. Pure. */
-import { isInRange } from '../../meta/ip-address.ts';
+import { isInRange } from '../../../lib/ip-address.ts';
 import { blockRanges } from './address-block.ts';
 import type { Allowance, Isolation, Peer } from './isolation.ts';
 import type { Protocol } from './network-policy.ts';

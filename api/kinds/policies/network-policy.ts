@@ -5,7 +5,7 @@
  * connection` its answer.
  */
 import type { Cause } from '../../meta/api-error.ts';
-import { networkOf } from '../../meta/ip-address.ts';
+import { networkOf } from '../../../lib/ip-address.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue, unsupported } from '../causes.ts';

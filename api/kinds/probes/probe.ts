@@ -9,7 +9,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alarms/notify.ts';
 import { notifyCauses, urlProblem } from '../alarms/notify-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { humanDuration } from '../human-duration.ts';
+import { humanDuration } from '../../../lib/duration.ts';
 import { names } from '../names.ts';
 import {
   closedObject,

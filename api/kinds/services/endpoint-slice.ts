@@ -4,7 +4,7 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { isIpAddress } from '../../meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';

@@ -4,7 +4,7 @@
  * the endpoints controller makes slices of them.
  */
 import type { Cause } from '../../meta/api-error.ts';
-import { isIpAddress } from '../../meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { kindShape } from '../messages/message-shape.ts';

@@ -8,7 +8,7 @@
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
-import { canonicalAddress, familyOf, isInRange, parseRange } from '../../meta/ip-address.ts';
+import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
 import type { Claim } from '../define-kind.ts';
 import type { Service } from './service-schema.ts';
 

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
-import { type FamilyName, familyNames, familyOf } from '../../meta/ip-address.ts';
+import { type FamilyName, familyNames, familyOf } from '../../../lib/ip-address.ts';
 import type { EndpointSlice } from './endpoint-slice.ts';
 import type { Service } from './service-schema.ts';
 

@@ -7,7 +7,7 @@
 
 import type { Cause } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import { canonicalAddress, familyOf, isNetwork } from '../../meta/ip-address.ts';
+import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
 import type { Claim } from '../define-kind.ts';
 import { systemNamespace } from '../names.ts';
 import type { Service } from './service-schema.ts';

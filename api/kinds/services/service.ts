@@ -10,7 +10,7 @@
  * This room: names and addresses under which tasks are found.
  */
 import type { Cause } from '../../meta/api-error.ts';
-import { canonicalAddress } from '../../meta/ip-address.ts';
+import { canonicalAddress } from '../../../lib/ip-address.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';

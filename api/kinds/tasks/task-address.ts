@@ -3,7 +3,7 @@
  * endpoints controller, which tells others, and the node agent, which tells the task itself.
  */
 import { createHash } from 'node:crypto';
-import { type Family, familyOf } from '../../meta/ip-address.ts';
+import { type Family, familyOf } from '../../../lib/ip-address.ts';
 import { listeningPort } from './task-request.ts';
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';

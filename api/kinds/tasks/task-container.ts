@@ -4,7 +4,7 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { isIpAddress } from '../../meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import { dnsLabelError, environmentNameError, isPlainPath, qualifiedNameError } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { isIpAddress } from '../../meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';

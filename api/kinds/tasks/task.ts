@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
-import { JsonMemo } from '../../meta/memo.ts';
+import { JsonMemo } from '../../../lib/memo.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';

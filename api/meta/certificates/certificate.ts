@@ -7,9 +7,9 @@
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ApiError, messageOf } from '../api-error.ts';
-import type { Clock } from '../clock.ts';
-import type { Logger } from '../logger.ts';
-import { Loop } from '../loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { timestamp } from '../object-meta.ts';
 
 /** Milliseconds since the epoch. */

@@ -2,7 +2,7 @@
  * Whether a peer lives that says nothing: asked on another way, for as long as something is under way with it. One that is
  * frozen or unplugged leaves its connections standing, and whoever waits on them would wait for their deadline, or for ever.
  */
-import { type Clock, sleep, type Timer } from '../clock.ts';
+import { type Clock, sleep, type Timer } from '../../../lib/clock.ts';
 
 export interface PulseOptions {
   clock: Clock;

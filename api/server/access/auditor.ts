@@ -5,7 +5,7 @@
  * the listed ones.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import { decodeJson } from '../http/decode-body.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';

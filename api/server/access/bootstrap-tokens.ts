@@ -8,7 +8,7 @@ import {
 } from '../../kinds/access/bootstrap-secret.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { readBootstrapToken } from '../../meta/certificates/join-token.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { groupNames, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';

@@ -10,7 +10,7 @@ import {
   type Validity,
   validityOf,
 } from '../../meta/certificates/certificate.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 
 /** Clients remembered; of more, those that came first are forgotten. */
 const maxClients = 10_000;

@@ -16,7 +16,7 @@ import {
   signingAlgorithm,
   type X509,
 } from '../../meta/certificates/x509.ts';
-import { systemClock } from '../../meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 
 export interface KeyPair {
   certPem: string;

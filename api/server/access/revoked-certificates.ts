@@ -4,7 +4,7 @@ import { Revocations, revokedMessage } from '../../kinds/access/revocations.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { ClientConnections } from '../../meta/certificates/client-connections.ts';
-import type { Clock, Timer } from '../../meta/clock.ts';
+import type { Clock, Timer } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Authenticator } from './authenticate.ts';

@@ -6,7 +6,7 @@
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import { names } from '../../kinds/names.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isJsonObject } from '../schema/json-schema.ts';
 import { serviceAccountUser, type User } from '../user.ts';

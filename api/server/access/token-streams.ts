@@ -2,9 +2,9 @@
  * Ends watches, followed logs and streams whose bearer token was revoked after they began. A token that merely expires does not
  * end them, as in Kubernetes; neither does anything that happens at an OpenID Connect provider.
  */
-import type { Clock } from '../../meta/clock.ts';
-import type { Logger } from '../../meta/logger.ts';
-import { Loop } from '../../meta/loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import { type Authenticator, bearerToken } from './authenticate.ts';
 import type { ServiceAccountTokens } from './service-account-tokens.ts';

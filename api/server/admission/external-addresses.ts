@@ -7,7 +7,7 @@ import type { Service } from '../../kinds/resources.ts';
 import { externalAddresses, externalAddressesCondition } from '../../kinds/services/external-addresses.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import { canonicalAddress } from '../../meta/ip-address.ts';
+import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';

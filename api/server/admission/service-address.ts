@@ -15,7 +15,7 @@ import {
   familyNames,
   isInRange,
   rangeFamily,
-} from '../../meta/ip-address.ts';
+} from '../../../lib/ip-address.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';

@@ -2,7 +2,7 @@
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { hostAndPort } from '../../meta/ip-address.ts';
+import { hostAndPort } from '../../../lib/ip-address.ts';
 
 /** `https://10.0.0.7:10250`. Throws ApiError ServiceUnavailable while the node has not told. */
 export function agentAddress({ metadata, status }: Node): string {

@@ -12,7 +12,7 @@ import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import { names } from '../../kinds/names.ts';
 import type { Service } from '../../kinds/services/service.ts';
 import { messageOf } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { PortSocket } from '../streams/port-socket.ts';

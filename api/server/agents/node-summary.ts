@@ -4,8 +4,8 @@
  */
 import type { Node } from '../../kinds/nodes/node.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
-import type { Logger } from '../../meta/logger.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { agentAddress } from './agent-address.ts';
 import type { NodeClient } from './node-client.ts';
 

@@ -3,7 +3,7 @@ import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import type { ConversionWebhook } from '../../kinds/define-kind.ts';
 import { ApiError, messageOf } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import type { Random } from '../../meta/random.ts';
+import type { Random } from '../../../lib/random.ts';
 import { newUid } from '../objects/object-lifecycle.ts';
 import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import type { ExtensionClient } from './extension-client.ts';

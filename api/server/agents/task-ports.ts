@@ -8,7 +8,7 @@ import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
-import type { Random } from '../../meta/random.ts';
+import type { Random } from '../../../lib/random.ts';
 import { streamProtocols } from '../../meta/streams/stream-channels.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';

@@ -7,7 +7,7 @@
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../meta/conditions.ts';
-import { Loop } from '../../meta/loop.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { onCredentialsChange } from '../access/revoked-certificates.ts';
 import type { Backend } from '../call.ts';
 import type { ApiDocuments } from '../documents/api-documents.ts';

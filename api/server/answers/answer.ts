@@ -4,7 +4,7 @@
  * This room: the forms in which clients ask for objects.
  */
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { ListMeta } from '../../meta/object-meta.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

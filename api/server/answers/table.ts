@@ -3,7 +3,7 @@
  * the same way. Also PartialObjectMetadata, the form for clients that only want metadata.
  */
 import type { Column } from '../../kinds/define-kind.ts';
-import { humanDuration } from '../../kinds/human-duration.ts';
+import { humanDuration } from '../../../lib/duration.ts';
 import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import type { IncludeObject } from './negotiate.ts';

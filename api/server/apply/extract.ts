@@ -2,7 +2,7 @@
  * Which fields there are: those an applied configuration names, those a change touched, and which of a set
  * still exist. Pure; the schema decides what counts as one field.
  */
-import { JsonMemo } from '../../meta/memo.ts';
+import { JsonMemo } from '../../../lib/memo.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 import { type JsonSchema, memberSchema, oncePerSchema } from '../schema/json-schema.ts';
 import { elementsIn, type FieldSet, fieldNode, hasSelf, isEmptySet, noFields, self } from './field-set.ts';

@@ -11,8 +11,8 @@
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup } from '../../meta/backup-file.ts';
-import { sleep } from '../../meta/clock.ts';
-import { Loop } from '../../meta/loop.ts';
+import { sleep } from '../../../lib/clock.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue, ListResult, Revision, Store } from '../../store/store.ts';
 import type { Backend } from '../call.ts';

@@ -14,7 +14,7 @@ import {
   storeRecord,
 } from '../../kinds/nodes/control-plane.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { hostAndPort } from '../../meta/ip-address.ts';
+import { hostAndPort } from '../../../lib/ip-address.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import {
   decideVotes,

@@ -7,9 +7,9 @@
  * included; there is then no availability left to protect.
  */
 import { ApiError, hasReason } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
-import type { Logger } from '../../meta/logger.ts';
-import { Loop } from '../../meta/loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { freeBytesIn } from '../../store/etcd-disk.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import { type MemberStatus, type ProbedMember, probeMembers } from '../../store/etcd-members.ts';

@@ -11,7 +11,7 @@ import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { groupNames } from '../user.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { peerValidity, problemOf } from './client-certificate.ts';

@@ -1,6 +1,6 @@
 /** Writes the body of an answer as fast as the client reads, and breaks with a client that has ceased to. */
 import type { ServerResponse } from 'node:http';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { SharedChunks } from './chunked-coding.ts';
 
 export interface WriterOptions {

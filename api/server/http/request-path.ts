@@ -4,7 +4,7 @@
  * object than it shows.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import { Memo } from '../../meta/memo.ts';
+import { Memo } from '../../../lib/memo.ts';
 import { pathSegmentError } from '../../meta/names.ts';
 
 export interface ResourcePath {

@@ -4,7 +4,7 @@
  * store is continued, so that no restart loses more than the minute it falls into.
  */
 import { type MeasuredThing, measuredThings } from '../../kinds/measurements.ts';
-import { Loop } from '../../meta/loop.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { Backend } from '../call.ts';
 import { allUnder } from '../objects/all-under.ts';
 import { progressKey } from '../objects/keys.ts';

@@ -9,7 +9,7 @@ import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
-import type { Random } from '../../meta/random.ts';
+import type { Random } from '../../../lib/random.ts';
 import { sameJson } from './object-bytes.ts';
 
 export const foregroundFinalizer = 'foregroundDeletion';

@@ -3,7 +3,7 @@
  *
  * Invariant: a key is in the file before it encrypts anything.
  */
-import { type Clock, systemClock } from '../../meta/clock.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { readKeyFile, writeKeyFile } from './key-file.ts';
 import { newSecretKey, type SecretKey } from './sealed-value.ts';
 

@@ -6,7 +6,7 @@
  */
 import { names } from '../../kinds/names.ts';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
-import type { Logger } from '../../meta/logger.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { sealingKeyOf } from '../../meta/sealing-key.ts';
 import type {
   KeyValue,

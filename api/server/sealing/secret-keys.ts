@@ -4,10 +4,10 @@
  */
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
-import { hostAndPort } from '../../meta/ip-address.ts';
-import type { Logger } from '../../meta/logger.ts';
-import { Loop } from '../../meta/loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { hostAndPort } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { sealingKeyOf } from '../../meta/sealing-key.ts';
 import type { KeyValue } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';

@@ -12,7 +12,7 @@ import type {
 } from '../../kinds/resources.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
-import { resolveCount } from '../../meta/percent.ts';
+import { resolveCount } from '../../../lib/percent.ts';
 import {
   conditionSamples,
   conditionStatuses,

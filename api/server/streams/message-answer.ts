@@ -3,7 +3,7 @@
  * in no other way at first.
  */
 import type { WebSocket } from 'ws';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 import { closeCode } from './message-stream.ts';
 

@@ -6,7 +6,7 @@
  *
  * This room: connections that stay open both ways, in the protocols that clients speak.
  */
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { closeCode, type MessageStream } from './message-stream.ts';
 
 /** Bytes on their way to one side, above which nothing more is read for it, and below which it goes on. */

@@ -6,7 +6,7 @@
  * Invariant: memory is bounded, and nothing a client sends throws.
  */
 import type { Duplex } from 'node:stream';
-import type { Clock, Timer } from '../../meta/clock.ts';
+import type { Clock, Timer } from '../../../lib/clock.ts';
 import {
   broken,
   encodeGoAway,

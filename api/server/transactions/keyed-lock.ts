@@ -2,7 +2,7 @@
  * A lock per key, for the requests of one server. Without it, optimistic writes to the same object would
  * defeat each other; one after another, each succeeds at its first attempt.
  */
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { isSilence, notSent, patienceMs } from './silent-store.ts';
 
 export class KeyedLock {

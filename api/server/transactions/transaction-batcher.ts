@@ -8,7 +8,7 @@
  * This room: how transactions reach the store: alone, together, in turn, with an end.
  */
 import { hasReason, type Reason } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type {
   Compare,
   KeyValue,

@@ -26,7 +26,7 @@ import {
   localProvisioner,
 } from '../../kinds/storage/volume-names.ts';
 import { hasReason } from '../../meta/api-error.ts';
-import { rangeText } from '../../meta/ip-address.ts';
+import { rangeText } from '../../../lib/ip-address.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import {
   autoUpdateAnnotation,

@@ -13,7 +13,7 @@ import type { CustomResourceDefinition } from '../../kinds/custom/custom-resourc
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { customResourceFinalizer, names } from '../../kinds/names.ts';
 import { hasReason } from '../../meta/api-error.ts';
-import { Loop } from '../../meta/loop.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -2,7 +2,7 @@
  * Where programs of the cluster find the API: the Service `kubernetes` in namespace `default`, whose address is the first
  * of the service range. Apart from what keeps it (kubernetes-service.ts), for those who make the servers' certificates.
  */
-import { type AddressRange, addressText } from '../../meta/ip-address.ts';
+import { type AddressRange, addressText } from '../../../lib/ip-address.ts';
 
 export const defaultServiceCidr = '10.96.0.0/16';
 export const kubernetesServiceName = 'kubernetes';

@@ -21,8 +21,8 @@ import {
   hostAndPort,
   rangeFamily,
   rangeText,
-} from '../../meta/ip-address.ts';
-import { Loop } from '../../meta/loop.ts';
+} from '../../../lib/ip-address.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue } from '../../store/store.ts';
 import type { Backend } from '../call.ts';

@@ -2,7 +2,7 @@
  * Trims the history of objects (writes/versions.ts) to a number of versions for each object and a total size. When the
  * total is too large, the namespaces that use the most lose their oldest versions.
  */
-import { Loop } from '../../meta/loop.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { allUnder } from '../objects/all-under.ts';

@@ -9,9 +9,9 @@
  * This room: the state of the store in memory, and those who follow its changes.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock, Timer } from '../../meta/clock.ts';
-import type { Logger } from '../../meta/logger.ts';
-import { Loop } from '../../meta/loop.ts';
+import type { Clock, Timer } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { KeyValue, Revision, Store, StoreEvent, Watch } from '../../store/store.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import {

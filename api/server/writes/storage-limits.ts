@@ -8,7 +8,7 @@ import { storageLimitAnnotation } from '../../kinds/access/namespace.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { formatBytes, formatMebibytes, isQuantity, wholeUnits } from '../../meta/quantity.ts';
 import type { Grants } from '../access/grants.ts';

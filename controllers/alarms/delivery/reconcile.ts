@@ -5,7 +5,7 @@
 import type { Notification } from '../../../api/kinds/alarms/notify.ts';
 import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alarms/receiver.ts';
 import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
-import type { AddressGuardOptions } from '../../../api/meta/address-guard.ts';
+import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { undefinedIfNotFound, messageOf as wordsOfError } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';

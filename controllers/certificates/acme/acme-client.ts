@@ -5,9 +5,9 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { JWK } from 'jose';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../api/meta/clock.ts';
-import { isHttpsUrl } from '../../../api/meta/https-url.ts';
-import { type ProviderFetch, providerFetch } from '../../../api/meta/provider-fetch.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { isHttpsUrl } from '../../../lib/https-url.ts';
+import { type ProviderFetch, providerFetch } from '../../../lib/provider-fetch.ts';
 import { type Problem, Refusal } from './refusal.ts';
 
 export interface AcmeOptions {

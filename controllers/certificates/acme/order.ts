@@ -3,7 +3,7 @@
  * from what the order says of itself, so whoever was cut off goes on where it was.
  */
 import { createHash } from 'node:crypto';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { AcmeClient, Answer } from './acme-client.ts';
 import { type Problem, Refusal } from './refusal.ts';
 

@@ -1,7 +1,7 @@
 /** Talks to HAProxy over its sockets: one connection for each group of commands, which it ends. */
 import { createConnection } from 'node:net';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../api/meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 
 export type Ask = (socket: string, command: string) => Promise<string>;
 

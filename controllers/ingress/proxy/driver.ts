@@ -7,8 +7,8 @@
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import type { Routes } from '../routes.ts';
 import { filesFor, spareBackends } from './configuration.ts';
 import { type Ask, complaintIn, linesOf } from './control-socket.ts';

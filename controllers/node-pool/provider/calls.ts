@@ -3,10 +3,10 @@
  * pool is looked at again. Nothing rests on what is remembered here; a call that is forgotten is made again, for the same
  * machine.
  */
-import { durationMs } from '../../../api/kinds/human-duration.ts';
+import { durationMs } from '../../../lib/duration.ts';
 import type { ProviderCall } from '../../../api/kinds/nodes/node-pool.ts';
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
-import { InFlightLimit } from '../../../api/meta/in-flight-limit.ts';
+import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Client } from '../../../client/client.ts';
 import { programProblem, runProgram } from '../../operator-program.ts';
 import type { Answer } from '../machine-step.ts';

@@ -4,7 +4,7 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Logger } from '../../../api/meta/logger.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { readJson, writeWhole } from '../whole-file.ts';
 import { loadImage } from './image-load.ts';
 

@@ -8,8 +8,8 @@
  */
 import { rm } from 'node:fs/promises';
 import { Node } from '../../../api/kinds/resources.ts';
-import { type Clock, systemClock } from '../../../api/meta/clock.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import type { Client } from '../../../client/client.ts';
 import { objectPath, withQuery } from '../../../client/resource-path.ts';

@@ -5,9 +5,9 @@
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { Clock } from '../../../api/meta/clock.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
-import { Loop } from '../../../api/meta/loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { TaskRecord } from '../../task/task-record.ts';
 import type { KeptLogs } from '../kept-logs.ts';
 import { type LogPaths, logPaths } from '../log-files.ts';

@@ -1,5 +1,5 @@
 /** What machines of a link tell each other of an address, beside the answers that the kernel gives (ARP, NDP). */
-import { isIpAddress } from '../../../api/meta/ip-address.ts';
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import { tryCommand } from '../../command.ts';
 import { advertise, isAdvertised } from './neighbour-discovery.ts';
 

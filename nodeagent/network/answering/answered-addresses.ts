@@ -15,10 +15,10 @@ import {
   answeringNodeAnnotation,
   answersForSeconds,
 } from '../../../api/kinds/services/load-balancer.ts';
-import type { Clock } from '../../../api/meta/clock.ts';
-import { familyOf } from '../../../api/meta/ip-address.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
-import { Loop } from '../../../api/meta/loop.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { familyOf } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { familyWords } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';

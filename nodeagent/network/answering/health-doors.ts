@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { hasHealthPort } from '../../../api/kinds/services/node-ports.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { isReady } from '../../dns/zone.ts';
 import { familyWords, ofFamily } from '../ip-family.ts';
 

@@ -1,5 +1,5 @@
 /** The links of a machine, as `ip -json address show` tells them. Pure. */
-import { type AddressRange, isInRange, networkOf, rangeText } from '../../../api/meta/ip-address.ts';
+import { type AddressRange, isInRange, networkOf, rangeText } from '../../../lib/ip-address.ts';
 import { taskBridge } from '../service-table.ts';
 
 export interface KernelLink {

@@ -2,7 +2,7 @@
  * What arping does for IPv4, for IPv6 (RFC 4861). The messages are made and read here; socat has the raw socket that Node.js lacks,
  * and the kernel adds the checksum.
  */
-import { addressText, rangeOfAddress } from '../../../api/meta/ip-address.ts';
+import { addressText, rangeOfAddress } from '../../../lib/ip-address.ts';
 import { type CommandOutcome, tryCommand } from '../../command.ts';
 
 const types = { solicitation: 135, advertisement: 136 } as const;

@@ -15,7 +15,7 @@ import {
 } from '../../../api/kinds/policies/isolation.ts';
 import type { PeerGroup } from '../../../api/kinds/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../../api/kinds/resources.ts';
-import { rangeFamily, spanText } from '../../../api/meta/ip-address.ts';
+import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
 import { type FamilyWords, ofFamily, wordsOf } from '../ip-family.ts';
 
 export interface AddressSet {

@@ -9,8 +9,8 @@ import { type Direction, isolationOf } from '../../../api/kinds/policies/isolati
 import { type Attempt, allowedBy } from '../../../api/kinds/policies/judge.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock } from '../../../api/meta/clock.ts';
-import { Loop } from '../../../api/meta/loop.ts';
+import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { type Addresses, allAddresses, type FamilyWords, familyWords, wordsOf } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';

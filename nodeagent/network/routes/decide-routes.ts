@@ -13,7 +13,7 @@ import {
   isInRange,
   parseRange,
   rangeOfAddress,
-} from '../../../api/meta/ip-address.ts';
+} from '../../../lib/ip-address.ts';
 import { familyWords, wordsOf } from '../ip-family.ts';
 
 /** As `ip -json route show` tells it, as far as it is read here. */

@@ -3,10 +3,10 @@
  * on. The kernel drops a route with the link it goes over, and nobody else would make it again.
  */
 import { messageOf } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
-import { addressText, type Family, parseRange } from '../../../api/meta/ip-address.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
-import { Loop } from '../../../api/meta/loop.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilyWords, familyWords, ofFamily, wordsOf } from '../ip-family.ts';

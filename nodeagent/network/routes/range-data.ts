@@ -14,9 +14,9 @@ import {
   readNodeRanges,
 } from '../../../api/kinds/nodes/node-ranges.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
-import type { Clock } from '../../../api/meta/clock.ts';
-import { overlap, parseRange } from '../../../api/meta/ip-address.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { overlap, parseRange } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import { replaceFile } from '../../../client/access/shared-file.ts';
 import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';

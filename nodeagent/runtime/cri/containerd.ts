@@ -8,7 +8,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
 import { startDetached } from '../detached-process.ts';
 import { isRunning, type ProcessId } from '../process-id.ts';
 import {

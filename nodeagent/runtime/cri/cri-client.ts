@@ -7,7 +7,7 @@
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { Type } from 'protobufjs';
 import { ApiError, type Reason } from '../../../api/meta/api-error.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { type Calls, criTypes, type Method, methods } from './cri-messages.ts';
 
 const reasonOf: Partial<Record<number, Reason>> = {

@@ -5,7 +5,7 @@
  * Invariant: a call finds the node's own engine running, though it died a moment ago.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../api/meta/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { Containerd } from './containerd.ts';
 import { type CallOptions, CriClient } from './cri-client.ts';
 import { labels } from './cri-config.ts';

@@ -3,7 +3,7 @@
  * not tell which process its command is, and lets it go on when nobody listens any more; here it is found again.
  */
 import { readFile } from 'node:fs/promises';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
 import { processesIn } from '../../cgroup/group-files.ts';
 import type { Command } from '../command.ts';
 import { identify, type ProcessId } from '../process-id.ts';

@@ -8,7 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
-import { type Clock, sleep } from '../../../api/meta/clock.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { TerminalSize } from '../../../api/meta/streams/stream-channels.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';

@@ -5,9 +5,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import { type Clock, systemClock } from '../../../api/meta/clock.ts';
-import type { Logger } from '../../../api/meta/logger.ts';
-import { Loop } from '../../../api/meta/loop.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { tryCommand } from '../../command.ts';
 
 export interface PrivateFileScanOptions {

@@ -9,7 +9,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { InFlightLimit } from '../../../api/meta/in-flight-limit.ts';
+import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerSpec, Refusal, Runtime } from '../runtime.ts';
 import { firstProcess } from '../shared-processes.ts';

@@ -18,7 +18,7 @@ import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
 import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts';
-import { JsonMemo } from '../../../api/meta/memo.ts';
+import { JsonMemo } from '../../../lib/memo.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { workOf } from './crash-record.ts';

@@ -13,7 +13,7 @@ import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/nodes/pool-arrivals.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { Profile } from '../../core/profile.ts';
 import { Heap } from '../../heap.ts';

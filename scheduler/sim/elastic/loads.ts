@@ -5,7 +5,7 @@
 import { defaultScheduler } from '../../../api/kinds/names.ts';
 import { Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import type { SimTask } from '../trace.ts';
 
 export interface LoadOptions {

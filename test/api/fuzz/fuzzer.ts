@@ -10,7 +10,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import { mutate } from './mutation.ts';
 
 export interface Target {

@@ -1,5 +1,5 @@
 /** How a new input comes of the old ones: a few changes to the text, or to the value that it is as JSON. */
-import type { Random } from '../../../api/meta/random.ts';
+import type { Random } from '../../../lib/random.ts';
 import { pick } from './fuzzer.ts';
 
 const maxChanges = 6;

@@ -8,7 +8,7 @@ import {
   labelValueError,
   qualifiedNameError,
 } from '../../../api/meta/names.ts';
-import { seededRandom } from '../../../api/meta/random.ts';
+import { seededRandom } from '../../../lib/random.ts';
 
 const long = (length: number): string => 'a'.repeat(length);
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { Pulse } from '../../../api/meta/streams/pulse.ts';
 
 const pulseOf = (answers: boolean) => {

@@ -1,7 +1,7 @@
 /** Binding (guarantee R6): the sum of bound requests never exceeds what a node has, at any revision. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';

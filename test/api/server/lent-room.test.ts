@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { roomOf } from '../../../api/kinds/jobs/lent-room.ts';
 import type { Node } from '../../../api/kinds/nodes/node.ts';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';

@@ -1,6 +1,6 @@
 /** How objects end: grace, finalizers, propagation, preconditions, owners, namespaces, selections. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import {
   addNode,
   configMapDraft,

@@ -1,6 +1,6 @@
 /** Every row of Kubernetes' table of resourceVersion, resourceVersionMatch, limit and continue. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { type Answer, configMapDraft, TestServer } from './test-server.ts';
 
 const namespace = '/api/v1/namespaces/table';

@@ -1,6 +1,6 @@
 /** Jobs with `spec.scale` on the real API server: how many tasks they are to have, and who may say so. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { admin, jobDraft, jobs, nodeUser, TestServer } from './test-server.ts';
 
 let server: TestServer;

@@ -1,7 +1,7 @@
 /** Service accounts and their tokens: asked for, used, reviewed, and ended with the account, by hand and by kubectl. */
 import { createHash, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { createAuthenticator, parseTokenTable } from '../../../api/server/access/authenticate.ts';
 import { createTokenKey } from '../../../api/server/access/pki.ts';
 import type { TokenKeys } from '../../../api/server/access/service-account-tokens.ts';

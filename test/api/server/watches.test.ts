@@ -1,6 +1,6 @@
 /** Watches: ordered, unique, complete, resumable, or an explicit 410 (guarantee R2). */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { configMapDraft, configMaps, TestServer, take, taskDraft, tasks } from './test-server.ts';
 
 let server: TestServer;

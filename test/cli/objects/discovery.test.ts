@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { Discovery } from '../../../cli/objects/discovery.ts';
 import { parseTargets } from '../../../cli/objects/target.ts';
 import type { Client } from '../../../client/client.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { loadConfigFile } from '../../../client/access/kubeconfig.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../../client/access/kubeconfig-file.ts';
 import { connect, type HttpClient } from '../../../client/http-client.ts';

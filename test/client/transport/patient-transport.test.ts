@@ -1,6 +1,6 @@
 /** A server that says 429, on a virtual clock. */
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { PatientTransport } from '../../../client/transport/patient-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest } from '../../../client/transport/transport.ts';
 

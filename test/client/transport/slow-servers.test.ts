@@ -5,9 +5,9 @@
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { sleep, VirtualClock } from '../../../api/meta/clock.ts';
-import { silentLogger as logger } from '../../../api/meta/logger.ts';
-import { seededRandom } from '../../../api/meta/random.ts';
+import { sleep, VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
+import { seededRandom } from '../../../lib/random.ts';
 import { HttpClient } from '../../../client/http-client.ts';
 import { Reflector } from '../../../client/reflector.ts';
 import { FailoverTransport } from '../../../client/transport/failover-transport.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { withMachineLock } from '../../../cluster/machine/machine-lock.ts';
 
 it('of all who want the machine at once, one has it at a time, also after one that failed', async () => {

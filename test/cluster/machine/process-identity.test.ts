@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { identify, isAlive, signal, terminate } from '../../../cluster/machine/process-identity.ts';
 
 const children: ChildProcess[] = [];

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { writeJson } from '../../../cluster/cluster-home.ts';
 import { leaveCluster } from '../../../cluster/machines/leave.ts';
 import type { MachineContext } from '../../../cluster/machines/machine-context.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { poolLabel, simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { Namespace, Node, NodePool, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Draft } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import type { LiveSummary } from '../../../cluster/questions/live-meter.ts';

@@ -1,7 +1,7 @@
 /** `gantry rebalance` with the production scheduler, job controller and API server; nodes do at once what they are told. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { rebalance } from '../../../cluster/questions/rebalance.ts';

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Receiver } from '../../../api/kinds/alarms/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
-import { addressRanges } from '../../../api/meta/address-guard.ts';
+import { addressRanges } from '../../../lib/address-guard.ts';
 import { testCluster } from '../../../cluster/test-cluster.ts';
 import type { Message } from '../../../controllers/alarms/delivery/message.ts';
 import { send } from '../../../controllers/alarms/delivery/send.ts';

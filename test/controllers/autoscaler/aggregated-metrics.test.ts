@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { MetricSpec } from '../../../api/kinds/limits/metrics.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { answerMetrics } from '../../../controllers/autoscaler/metrics.ts';

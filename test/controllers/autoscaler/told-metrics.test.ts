@@ -1,7 +1,7 @@
 /** What tasks tell of themselves, and what becomes of it. */
 import { describe, expect, it, test } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { findMetric, parseExposition } from '../../../controllers/autoscaler/exposition.ts';
 import { ToldMetrics } from '../../../controllers/autoscaler/told-metrics.ts';
 

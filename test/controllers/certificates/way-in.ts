@@ -1,7 +1,7 @@
 /** A way in as on a node: a real HAProxy that follows the objects of a test's control plane, and its task there. */
 import { Task } from '../../../api/kinds/resources.ts';
-import { systemClock as clock } from '../../../api/meta/clock.ts';
-import { silentLogger as logger } from '../../../api/meta/logger.ts';
+import { systemClock as clock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import { Follower } from '../../../controllers/ingress/proxy/follower.ts';
 import { ingressSource } from '../../../controllers/ingress/proxy/ingress-source.ts';

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../api/meta/clock.ts';
-import { silentLogger as logger } from '../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { FollowedSecrets } from '../../../controllers/ingress/proxy/followed-secrets.ts';
 

@@ -9,7 +9,7 @@ import {
   Service,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
 import { keptOutBy } from '../../../controllers/ingress/kept-out.ts';

@@ -5,8 +5,8 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock as clock } from '../../../api/meta/clock.ts';
-import { silentLogger as logger } from '../../../api/meta/logger.ts';
+import { systemClock as clock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 import { askWith } from '../../../controllers/ingress/proxy/control-socket.ts';
 import { Driver } from '../../../controllers/ingress/proxy/driver.ts';
 import { type Place, pathsIn } from '../../../controllers/ingress/proxy/place.ts';

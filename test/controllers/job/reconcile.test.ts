@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Event, Job, PriorityClass, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock, VirtualClock } from '../../../api/meta/clock.ts';
+import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it, test } from 'vitest';
 import type { Service } from '../../../api/kinds/resources.ts';
 import { balanced } from '../../../api/kinds/services/load-balancer.ts';
-import { parseRange } from '../../../api/meta/ip-address.ts';
+import { parseRange } from '../../../lib/ip-address.ts';
 import { parsePool } from '../../../controllers/load-balancer/address-pool.ts';
 import { type BalancerView, decideBalancing } from '../../../controllers/load-balancer/decide.ts';
 

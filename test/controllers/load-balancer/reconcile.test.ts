@@ -10,7 +10,7 @@ import {
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';

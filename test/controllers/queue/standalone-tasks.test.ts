@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Reservation, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';

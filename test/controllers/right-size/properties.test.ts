@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import { type Options, SizedJob, type Use } from './sized-job.ts';
 
 const seeds = Array.from({ length: 5 }, (_, at) => at + 1);

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, StatefulSet, type Task } from '../../../api/kinds/resources.ts';
 import { messageOf } from '../../../api/meta/api-error.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { onClock } from '../../../cluster/test-cluster.ts';

@@ -15,8 +15,8 @@ import {
   PersistentVolumeClaim,
 } from '../../../api/kinds/resources.ts';
 import { hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { localVolume } from '../../../api/server/writes/local-volume.ts';
 import { ClaimDirectories } from '../../../nodeagent/volumes/claim-directories.ts';
 import { LocalVolumes } from '../../../nodeagent/volumes/local-volumes.ts';

@@ -1,7 +1,7 @@
 /** The workflow controller on the real API server, as the controllers' own user. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Workflow } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';

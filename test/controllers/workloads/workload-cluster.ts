@@ -1,7 +1,7 @@
 /** The real API server with controllers of workloads, and agents that run what is not broken. */
 
 import { Node, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';

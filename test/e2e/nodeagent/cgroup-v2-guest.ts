@@ -4,8 +4,8 @@
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { sleep, systemClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { sleep, systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { type Cgroups, detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
 import { openCpuPool } from '../../../nodeagent/pools/open-cpu-pool.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';

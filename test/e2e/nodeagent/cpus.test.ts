@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
 import { formatCpuList } from '../../../nodeagent/pools/cpu-list.ts';
 import { CpuPool } from '../../../nodeagent/pools/cpu-pool.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Task } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { type Cgroups, detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
 import { processesIn } from '../../../nodeagent/cgroup/group-files.ts';
 import { Fence, fenceDirectory } from '../../../nodeagent/fence/fence.ts';

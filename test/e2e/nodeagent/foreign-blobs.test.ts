@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { sha256 } from '../../../nodeagent/images/image-manifest.ts';
 import { type ImageAnswer, ImagePuller } from '../../../nodeagent/images/image-puller.ts';

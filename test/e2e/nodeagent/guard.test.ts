@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { sleep, systemClock } from '../../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../../lib/clock.ts';
 import { endGuard, ensureGuard } from '../../../nodeagent/fence/guard.ts';
 import { isRunning, type ProcessId } from '../../../nodeagent/runtime/process-id.ts';
 

@@ -2,9 +2,9 @@ import { linkSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
-import { encodeHeader, padded } from '../../../client/tar/tar-header.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { encodeHeader, padded } from '../../../lib/tar/tar-header.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { loadImage } from '../../../nodeagent/images/archives/image-load.ts';

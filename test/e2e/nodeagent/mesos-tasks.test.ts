@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Namespace, type Task } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import type { ContainerInfo, TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
 import { taskDraft } from '../../../frameworks/tasks/task-draft.ts';
 import { statusesOf } from '../../../frameworks/tasks/task-statuses.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Secret } from '../../../api/kinds/resources.ts';
-import { systemClock, VirtualClock } from '../../../api/meta/clock.ts';
+import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { exportImage } from '../../../nodeagent/images/archives/image-export.ts';

@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
-import { stderrLogger } from '../../../client/stderr-logger.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { stderrLogger } from '../../../lib/stderr-logger.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { claimNetwork, removeNodeNetwork } from '../../../nodeagent/network/remove-network.ts';
 import { linkMtu, NodeRoutes } from '../../../nodeagent/network/routes/node-routes.ts';

@@ -5,8 +5,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { balanced } from '../../../api/kinds/services/load-balancer.ts';
-import { systemClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
 import { AnsweredAddresses } from '../../../nodeagent/network/answering/answered-addresses.ts';

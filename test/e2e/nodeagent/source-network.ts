@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { stderrLogger } from '../../../client/stderr-logger.ts';
+import { stderrLogger } from '../../../lib/stderr-logger.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { claimNetwork, removeNodeNetwork } from '../../../nodeagent/network/remove-network.ts';
 import { SourceGuard } from '../../../nodeagent/network/source-guard.ts';

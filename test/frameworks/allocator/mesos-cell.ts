@@ -1,5 +1,5 @@
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
-import { seededRandom } from '../../../api/meta/random.ts';
+import { seededRandom } from '../../../lib/random.ts';
 import { Allocator, type AllocatorOptions } from '../../../frameworks/allocator/allocator.ts';
 import type { OfferedRoom } from '../../../frameworks/allocator/offered-room.ts';
 

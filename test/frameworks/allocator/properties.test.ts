@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Random, seededRandom } from '../../../api/meta/random.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import type { OfferedRoom } from '../../../frameworks/allocator/offered-room.ts';
 import { amountsOf, MesosCell } from './mesos-cell.ts';
 

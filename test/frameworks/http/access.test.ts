@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { admission, parseCredentials, parseListenAddress } from '../../../frameworks/http/access.ts';
 import { addressInfo, hostAndPort } from '../../../frameworks/http/address.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Task } from '../../../api/kinds/resources.ts';
-import { sleep } from '../../../api/meta/clock.ts';
+import { sleep } from '../../../lib/clock.ts';
 import { type ClientCall, interceptClient } from '../../../client/client-interceptor.ts';
 import { MesosCluster, withGpu } from '../mesos-cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Room that is reserved for roles, on the real API server with the real scheduler and the controller of reservations. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node, PersistentVolumeClaim, Reservation, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Offer, Operation, Resource } from '../../../client/mesos/messages.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { type Device, qualifiedName, readDevices } from '../../../nodeagent/pools/cdi-spec.ts';
 import { DevicePool } from '../../../nodeagent/pools/device-pool.ts';
 import { deviceParts } from '../../../nodeagent/runtime/oci/device-edits.ts';

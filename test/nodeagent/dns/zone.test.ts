@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { EndpointSlice } from '../../../api/kinds/resources.ts';
-import { seededRandom } from '../../../api/meta/random.ts';
+import { seededRandom } from '../../../lib/random.ts';
 import { answerFromZone, type ZoneAnswer } from '../../../nodeagent/dns/zone.ts';
 import { namesOf, service, slice } from './names.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Observation } from '../../../nodeagent/eviction/decide-eviction.ts';
 import { Evictor } from '../../../nodeagent/eviction/evictor.ts';
 import { parseThresholds, type Signal } from '../../../nodeagent/eviction/thresholds.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { NodeShutdown } from '../../../nodeagent/eviction/node-shutdown.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { record, task } from '../../kit/nodeagent-objects.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Namespace, Task } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import type { Client } from '../../../client/client.ts';
 import { fetchHook } from '../../../nodeagent/hooks/fetch.ts';
 import type { Start } from '../../../nodeagent/hooks/hook.ts';

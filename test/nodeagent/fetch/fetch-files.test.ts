@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deflateRawSync, gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { fetchFiles } from '../../../nodeagent/fetch/fetch-files.ts';
 import { cachedCopy } from '../../../nodeagent/fetch/file-cache.ts';
 import { fileWishes } from '../../../nodeagent/fetch/file-wish.ts';

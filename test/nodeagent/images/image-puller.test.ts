@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { ImagePuller } from '../../../nodeagent/images/image-puller.ts';
 
 test('an image that could not be pulled is tried again in time though the clock was set back', async () => {

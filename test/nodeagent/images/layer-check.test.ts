@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
-import { encodeHeader, padded, type TarHeader } from '../../../client/tar/tar-header.ts';
+import { encodeHeader, padded, type TarHeader } from '../../../lib/tar/tar-header.ts';
 import { checkLayers, type LayerLimits } from '../../../nodeagent/images/layer-check.ts';
 
 describe('a layer', () => {

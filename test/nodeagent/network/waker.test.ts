@@ -1,8 +1,8 @@
 /** Connections that wait for a task, over real sockets on the loopback address. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
-import { systemClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { ServicePortRule } from '../../../nodeagent/network/virtual-ips.ts';
 import { Waker, type WakerOptions } from '../../../nodeagent/network/waker.ts';
 import { patience } from '../../kit/eventually.ts';

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { afterEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { PlainUsage } from '../../../nodeagent/stats/plain-usage.ts';
 import { type ProcessRow, processTable, psRows } from '../../../nodeagent/stats/process-table.ts';
 import type { ContainerLife } from '../../../nodeagent/task/task-record.ts';

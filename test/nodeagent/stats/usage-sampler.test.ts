@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
-import { silentLogger } from '../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import type { Cgroups, GroupUsage } from '../../../nodeagent/cgroup/cgroups.ts';
 import { containerMetrics } from '../../../nodeagent/stats/container-metrics.ts';
 import { resourceMetrics } from '../../../nodeagent/stats/resource-metrics.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { type SchedulingResult, taskScheduler } from '../../../scheduler/library/index.ts';
 import { type Call, constrained, type FenzoCase, placing, scaled } from './fenzo-cases.ts';
 

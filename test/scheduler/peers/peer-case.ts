@@ -2,7 +2,7 @@
  * What a case of a peer's table comes to here: its nodes and running tasks in the cluster state, the one
  * plugin the table is about in a profile, one decision, and the answer in the form the peer expects.
  */
-import { VirtualClock } from '../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import type { Snapshot } from '../../../scheduler/core/cell/snapshot.ts';
 import { feasible } from '../../../scheduler/core/plugin.ts';

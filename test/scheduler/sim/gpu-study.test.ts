@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
-import { seededRandom } from '../../../api/meta/random.ts';
+import { seededRandom } from '../../../lib/random.ts';
 import { DecisionHash } from '../../../scheduler/core/cell/decision-hash.ts';
 import { parseCsv } from '../../../scheduler/sim/csv.ts';
 import { Fragmentation } from '../../../scheduler/sim/fragmentation.ts';

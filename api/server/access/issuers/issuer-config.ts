@@ -5,7 +5,7 @@
 import { Type } from 'typebox';
 import { closedObject, list, oneOf, optional, text } from '../../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../../meta/api-error.ts';
-import { isHttpsUrl } from '../../../meta/https-url.ts';
+import { isHttpsUrl } from '../../../../lib/https-url.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { compileSchema } from '../../schema/schema.ts';
 

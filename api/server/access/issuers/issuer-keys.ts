@@ -13,10 +13,10 @@ import {
   type JWTHeaderParameters,
 } from 'jose';
 import { ApiError, messageOf } from '../../../meta/api-error.ts';
-import type { Clock } from '../../../meta/clock.ts';
-import { isHttpsUrl } from '../../../meta/https-url.ts';
-import type { Logger } from '../../../meta/logger.ts';
-import { type ProviderFetch, providerFetch } from '../../../meta/provider-fetch.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import { isHttpsUrl } from '../../../../lib/https-url.ts';
+import type { Logger } from '../../../../lib/logger.ts';
+import { type ProviderFetch, providerFetch } from '../../../../lib/provider-fetch.ts';
 import type { IssuerConfig } from './issuer-config.ts';
 
 const timeoutMs = 5000;

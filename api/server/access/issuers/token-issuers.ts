@@ -5,8 +5,8 @@
  */
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import { ApiError, hasReason } from '../../../meta/api-error.ts';
-import type { Clock } from '../../../meta/clock.ts';
-import type { Logger } from '../../../meta/logger.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import type { Logger } from '../../../../lib/logger.ts';
 import type { User } from '../../user.ts';
 import type { Authenticator } from '../authenticate.ts';
 import { tokenAudience } from '../service-account-tokens.ts';

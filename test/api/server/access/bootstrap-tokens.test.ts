@@ -1,6 +1,6 @@
 /** Who comes with a bootstrap token: the rules are Kubernetes'. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { TestServer } from '../test-server.ts';
 

@@ -1,6 +1,6 @@
 /** What aggregated API servers are told to trust follows the cluster CA and the front proxy's. */
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { createCertificateAuthority } from '../../../../api/server/access/pki.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { TestServer } from '../test-server.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { humanDuration } from '../../../../api/kinds/human-duration.ts';
+import { humanDuration } from '../../../../lib/duration.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { tableOf } from '../../../../api/server/answers/table.ts';

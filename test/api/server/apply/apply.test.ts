@@ -1,7 +1,7 @@
 /** Server-side apply through the whole server: the rules one by one, and the examples of Kubernetes' documentation on our kinds. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Clock } from '../../../../api/meta/clock.ts';
-import { systemClock } from '../../../../api/meta/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 import type { ManagedFieldsEntry } from '../../../../api/meta/object-meta.ts';
 import {
   type Answer,

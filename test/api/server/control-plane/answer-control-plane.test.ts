@@ -1,6 +1,6 @@
 /** The report about the servers, and the removal of a dead one, with three real etcd members. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { systemClock } from '../../../../api/meta/clock.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 import { EtcdEndpoints } from '../../../../api/store/etcd-endpoints.ts';
 import { probeMembers } from '../../../../api/store/etcd-members.ts';
 import { reportRows } from '../../../../cluster/control-plane-status.ts';

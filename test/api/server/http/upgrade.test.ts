@@ -6,7 +6,7 @@ import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import WebSocket, { WebSocketServer } from 'ws';
-import { sleep, systemClock } from '../../../../api/meta/clock.ts';
+import { sleep, systemClock } from '../../../../lib/clock.ts';
 import { exitStatus } from '../../../../api/meta/streams/stream-channels.ts';
 import type { AuditRecord } from '../../../../api/server/access/audit.ts';
 import { createAuthenticator, parseTokenTable } from '../../../../api/server/access/authenticate.ts';

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
-import { silentLogger } from '../../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { openEntries } from '../../../../api/server/backup/open-entries.ts';
 import { printKeys, writeKeyFile } from '../../../../api/server/sealing/key-file.ts';
 import { KeyRing } from '../../../../api/server/sealing/key-ring.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import WebSocket, { WebSocketServer } from 'ws';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { channel, socketOptions } from '../../../../api/meta/streams/stream-channels.ts';
 import { relay } from '../../../../api/server/streams/relay.ts';
 import { WebSocketStream } from '../../../../api/server/streams/web-socket-stream.ts';

@@ -2,7 +2,7 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { encodeData, SpdyFrames } from '../../../../api/meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../../../api/meta/streams/spdy-header-writer.ts';
 import { channel } from '../../../../api/meta/streams/stream-channels.ts';

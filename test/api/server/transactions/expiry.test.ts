@@ -1,6 +1,6 @@
 /** Events go by themselves, and a watch says so. */
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { TestServer } from '../test-server.ts';
 

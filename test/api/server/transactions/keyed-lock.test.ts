@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { KeyedLock } from '../../../../api/server/transactions/keyed-lock.ts';
 
 /** A call that ends after two seconds without an answer. */

@@ -1,6 +1,6 @@
 /** The Service `kubernetes`, on API servers that share a store. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
 import { TestServer } from '../test-server.ts';

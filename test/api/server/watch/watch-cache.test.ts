@@ -1,7 +1,7 @@
 /** The watch cache defends itself against stores that lag, break, go back or are shared. */
 import { expect, it, vi } from 'vitest';
-import { systemClock, VirtualClock } from '../../../../api/meta/clock.ts';
-import { silentLogger } from '../../../../api/meta/logger.ts';
+import { systemClock, VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { CertificateEnds } from '../../../../api/server/access/certificate-ends.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';

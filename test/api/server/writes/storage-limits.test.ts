@@ -1,8 +1,8 @@
 /** One namespace cannot fill the store, or push the history of others out of it. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../api/meta/clock.ts';
-import { silentLogger } from '../../../../api/meta/logger.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { boundJournal } from '../../../../api/server/journal/journal.ts';
 import { fairShare } from '../../../../api/server/objects/fair-share.ts';
 import { journalPrefix, storageLimitsKey, versionPrefix } from '../../../../api/server/objects/keys.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { silentLogger } from '../../../../api/meta/logger.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { preloadImages } from '../../../../nodeagent/images/archives/preload.ts';
 
 it('a link to an archive that is gone is told of, and holds up no agent', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { silentLogger } from '../../../../api/meta/logger.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { HealthDoors } from '../../../../nodeagent/network/answering/health-doors.ts';
 import { freePorts } from '../../../kit/free-port.ts';
 import { service, slice } from '../../dns/names.ts';

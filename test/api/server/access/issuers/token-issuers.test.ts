@@ -1,7 +1,7 @@
 /** Users with tokens of a real OpenID Connect provider. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../../../../api/meta/clock.ts';
-import { silentLogger } from '../../../../../api/meta/logger.ts';
+import { systemClock } from '../../../../../lib/clock.ts';
+import { silentLogger } from '../../../../../lib/logger.ts';
 import {
   type IssuerConfig,
   issuerOfFlags,

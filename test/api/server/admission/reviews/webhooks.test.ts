@@ -1,6 +1,6 @@
 /** Webhooks as somebody sets them up: what they are asked, what they may do, and what happens when they do not answer. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../../api/meta/clock.ts';
+import { VirtualClock } from '../../../../../lib/clock.ts';
 import { eventually } from '../../../../kit/eventually.ts';
 import {
   configMapDraft,

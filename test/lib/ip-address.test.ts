@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { merged } from '../../../api/kinds/policies/address-block.ts';
+import { merged } from '../../api/kinds/policies/address-block.ts';
 import {
   canonicalAddress,
   isInRange,
@@ -9,7 +9,7 @@ import {
   parseRange,
   parseRanges,
   rangeText,
-} from '../../../api/meta/ip-address.ts';
+} from '../../lib/ip-address.ts';
 
 test.each(['localhost', 'localhost:5050', '127.0.0.1', '127.1.2.3:80', '::1', '[::1]', '[::1]:5050'])(
   '%s is this machine',

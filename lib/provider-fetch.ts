@@ -3,7 +3,7 @@
  * where it has one. Redirects are answers like others; an answer has its time and its size.
  */
 import { request } from 'node:https';
-import { ApiError } from './api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
 
 const maxAnswerBytes = 1024 * 1024;
 const defaultTimeoutMs = 10_000;

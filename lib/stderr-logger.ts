@@ -3,8 +3,8 @@
  * which fails is not silent. Give `silentLogger`, `console` or pino for anything else.
  */
 import { ApiError } from '../api/meta/api-error.ts';
-import { systemClock } from '../api/meta/clock.ts';
-import { ignore, type Logger } from '../api/meta/logger.ts';
+import { systemClock } from './clock.ts';
+import { ignore, type Logger } from './logger.ts';
 
 export const stderrLogger: Logger = {
   debug: ignore,

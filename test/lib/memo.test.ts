@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { JsonMemo, Memo } from '../../../api/meta/memo.ts';
+import { JsonMemo, Memo } from '../../lib/memo.ts';
 
 it('a memo works a result out once, and holds no more than it may', () => {
   const memo = new Memo<number, string>(2);

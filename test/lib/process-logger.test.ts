@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import { processLogger } from '../../../api/meta/process-logger.ts';
+import { processLogger } from '../../lib/process-logger.ts';
 
 test.runIf(process.getuid?.() === 0)(
   'drops lines while the disk is full, and then says how many',

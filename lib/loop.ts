@@ -5,7 +5,7 @@
  *
  * Invariant: at most one turn runs at a time, and after `stop()` resolves no turn runs.
  */
-import { ApiError } from './api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
 import { type Clock, systemClock } from './clock.ts';
 import type { Logger } from './logger.ts';
 import { type Random, systemRandom } from './random.ts';

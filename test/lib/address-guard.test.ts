@@ -1,6 +1,6 @@
 /** Which addresses may be called for users. Nothing here is connected to. */
 import { describe, expect, it } from 'vitest';
-import { AddressGuard, addressRanges } from '../../../api/meta/address-guard.ts';
+import { AddressGuard, addressRanges } from '../../lib/address-guard.ts';
 
 describe('an address guard', () => {
   const guard = new AddressGuard({ own: () => ['10.0.0.7', 'fd12::7'] });

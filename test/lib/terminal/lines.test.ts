@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { lines } from '../../../cli/output/lines.ts';
+import { lines } from '../../../lib/terminal/lines.ts';
 
 async function linesOf(...chunks: (string | Buffer)[]): Promise<string[]> {
   const found: string[] = [];

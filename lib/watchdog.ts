@@ -1,5 +1,5 @@
 /** Calls `onStall` once when it has not been touched for `limitMs`. Touching costs no timer. */
-import type { Clock, Timer } from '../api/meta/clock.ts';
+import type { Clock, Timer } from './clock.ts';
 
 export class Watchdog {
   readonly #clock: Clock;

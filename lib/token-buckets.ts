@@ -1,5 +1,5 @@
 /** One token bucket per source: a burst at once, then one more per refill time. Bounded in memory. */
-import type { Clock } from '../api/meta/clock.ts';
+import type { Clock } from './clock.ts';
 import { RecentMap } from './recent-map.ts';
 
 interface Bucket {

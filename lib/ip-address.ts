@@ -3,7 +3,7 @@
  * compares ranges need not ask which they are of, and no range of one family ever meets one of the other.
  */
 import { isIP } from 'node:net';
-import { ApiError } from './api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
 
 export type Family = 4 | 6;
 

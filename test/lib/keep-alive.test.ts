@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { expect, it } from 'vitest';
 import type { WebSocket } from 'ws';
-import { VirtualClock } from '../../../api/meta/clock.ts';
-import { keepAlive } from '../../../api/meta/keep-alive.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { keepAlive } from '../../lib/keep-alive.ts';
 
 it('a peer that answers no ping gets few, but never a last one', async () => {
   const clock = new VirtualClock();

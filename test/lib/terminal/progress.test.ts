@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { sleep, VirtualClock } from '../../../api/meta/clock.ts';
-import { withProgress } from '../../../cli/output/progress.ts';
+import { sleep, VirtualClock } from '../../../lib/clock.ts';
+import { withProgress } from '../../../lib/terminal/progress.ts';
 
 /** What is written to standard error while `seconds` pass. */
 async function during(seconds: number, progressIsTerminal: boolean): Promise<string> {

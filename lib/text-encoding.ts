@@ -1,6 +1,6 @@
 /** Bytes of a text file to text, in the encodings that people's editors and shells write: UTF-8, and UTF-16 of PowerShell. */
 import { isUtf8 } from 'node:buffer';
-import { ApiError } from './api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
 
 /** Without its byte order mark. Throws ApiError BadRequest that says where the text is none. */
 export function decodeText(bytes: Uint8Array): string {

@@ -1,5 +1,5 @@
 /** Durations as kubectl writes them (`5s`, `3m20s`, `4d2h`), and as people do (`1m30s`, `1.5h`, `250ms`). */
-import { unitMs as goUnitMs } from '../meta/query-values.ts';
+import { unitMs as goUnitMs } from '../api/meta/query-values.ts';
 
 const minute = 60;
 const hour = 60 * minute;

@@ -17,9 +17,9 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { extractTar } from '../../../client/tar/extract.ts';
-import { packTar } from '../../../client/tar/pack.ts';
-import { encodeHeader, padded, type TarHeader } from '../../../client/tar/tar-header.ts';
+import { extractTar } from '../../../lib/tar/extract.ts';
+import { packTar } from '../../../lib/tar/pack.ts';
+import { encodeHeader, padded, type TarHeader } from '../../../lib/tar/tar-header.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-tar-'));
 let [here, there, count] = ['', '', 0];

@@ -2,7 +2,7 @@
  * What a command is doing, for whoever waits: nothing in the first two seconds, then on a terminal one line that is kept up
  * to date, and in a log a line now and then. On standard error; results are not mixed with it.
  */
-import { type Clock, sleep } from '../../api/meta/clock.ts';
+import { type Clock, sleep } from '../clock.ts';
 import { type Output, printable, styled } from './output.ts';
 
 const quietMs = 2000;

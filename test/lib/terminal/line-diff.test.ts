@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { lineDiff } from '../../../cli/output/line-diff.ts';
+import { lineDiff } from '../../../lib/terminal/line-diff.ts';
 
 const numbered = (count: number, word = 'line'): string[] =>
   Array.from({ length: count }, (_, at) => `${word} ${at}\n`);
