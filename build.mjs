@@ -185,7 +185,7 @@ async function buildAll(digest) {
       logLevel: 'warning',
     });
     await build({
-      entryPoints: ['web/main.tsx', 'web/main.css', 'web/shell.ts', 'web/shell.css'],
+      entryPoints: ['dashboard/web/main.tsx', 'web/main.css', 'dashboard/web/shell.ts', 'web/shell.css'],
       outdir: `${draft}/web`,
       bundle: true,
       minify: true,

@@ -27,7 +27,7 @@ const readRows: readonly CommandRow[] = [
     name: 'dashboard',
     summary: 'show the cluster in a browser, until Ctrl-C',
     flags: [{ flags: '--port <port>', description: 'port of this machine; 0: any free one', default: '0' }],
-    load: async () => (await import('./dashboard/dashboard.ts')).dashboard,
+    load: async () => (await import('./commands/dashboard.ts')).dashboard,
   },
   {
     name: 'get',

@@ -8,7 +8,7 @@ import { systemClock } from '../lib/clock.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import type { Client } from '../client/client.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
-import type { MesosOptions } from '../frameworks/serve.ts';
+import type { MesosOptions } from '../mesos/serve.ts';
 import {
   type ChoiceEnvironment,
   type ClusterChoice,
@@ -18,7 +18,7 @@ import {
 import { type ClusterHome, clusterHome } from './cluster-home.ts';
 import { showControlPlane } from './control-plane-status.ts';
 import { renewAdmin as renewAdminIn } from './credentials/renew-admin.ts';
-import type { DashboardOptions } from './dashboard/dashboard.ts';
+import type { DashboardOptions } from '../dashboard/server/dashboard.ts';
 import { down as downCluster } from './down.ts';
 import { ReservedPorts } from './machine/ports.ts';
 import { homeOfFlags } from './machines/machine-home.ts';
@@ -71,7 +71,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 /** On a port of this machine, until the signal aborts. */
 export async function dashboard(options: Omit<DashboardOptions, 'files'>, output: Output): Promise<number> {
   // No other command needs it.
-  const { dashboard: serveDashboard } = await import('./dashboard/dashboard.ts');
+  const { dashboard: serveDashboard } = await import('../dashboard/server/dashboard.ts');
   return serveDashboard({ ...options, files: join(root, 'dist/web') }, output);
 }
 
@@ -81,7 +81,7 @@ export async function mesos(
   output: Output,
 ): Promise<number> {
   // No other command needs it.
-  const { serveMesos } = await import('../frameworks/serve.ts');
+  const { serveMesos } = await import('../mesos/serve.ts');
   const master = await serveMesos({ ...options, logger: stderrLogger });
   output.out(`Master: ${master.url}\n`);
   if (!signal.aborted) await once(signal, 'abort');

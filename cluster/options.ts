@@ -4,7 +4,7 @@ import type { Client } from '../client/client.ts';
 import type { ChannelSocket } from '../client/transport/channel-socket.ts';
 import type { ApiServerOptions } from './api-server-settings.ts';
 
-export type { MesosFlags } from '../frameworks/serve.ts';
+export type { MesosFlags } from '../mesos/serve.ts';
 
 export type Driver = 'auto' | 'oci' | 'cri' | 'unconfined';
 

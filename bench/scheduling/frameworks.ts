@@ -4,8 +4,8 @@
  */
 import { parseArgs } from 'node:util';
 import { type Random, seededRandom } from '../../lib/random.ts';
-import { Allocator } from '../../frameworks/allocator/allocator.ts';
-import type { OfferedRoom } from '../../frameworks/allocator/offered-room.ts';
+import { Allocator } from '../../mesos/allocator/allocator.ts';
+import type { OfferedRoom } from '../../mesos/allocator/offered-room.ts';
 import { launches, startTimes } from '../kit/framework-launches.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

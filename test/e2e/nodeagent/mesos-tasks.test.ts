@@ -8,10 +8,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Namespace, type Task } from '../../../api/kinds/resources.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import type { ContainerInfo, TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
-import { taskDraft } from '../../../frameworks/tasks/task-draft.ts';
-import { statusesOf } from '../../../frameworks/tasks/task-statuses.ts';
+import { taskDraft } from '../../../mesos/tasks/task-draft.ts';
+import { statusesOf } from '../../../mesos/tasks/task-statuses.ts';
 import { FetchCaches } from '../../../nodeagent/volumes/fetch-caches.ts';
-import { info, launch, stored } from '../../frameworks/tasks/tasks.ts';
+import { info, launch, stored } from '../../mesos/tasks/tasks.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
 

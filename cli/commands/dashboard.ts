@@ -1,0 +1,16 @@
+/** `gantry dashboard`: the cluster in a browser. Handed on to the code that serves it. */
+import type { CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
+import { viewerIn } from '../../dashboard/server/viewer.ts';
+
+export interface DashboardFlags {
+  port: string;
+}
+
+export const dashboard: CommandFunction<DashboardFlags> = async (context, _args, { port }) => {
+  if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535)
+    throw new UsageError('--port: want a number up to 65535');
+  const viewer = await viewerIn(context);
+  const { dashboard: serve } = await context.localCluster();
+  return serve({ ...viewer, port: Number(port), signal: context.signal }, context.io);
+};

@@ -1,0 +1,90 @@
+/**
+ * The dashboard's shells: a browser's WebSocket joined to a command in a task. Browsers let any page open one to any server, and
+ * send no header of ours with it: so the page's origin is checked, and the key comes as the second protocol.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { ApiError, asApiError } from '../../api/meta/api-error.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
+import { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import type { ShellPlace } from '../../cluster/options.ts';
+import type { Door } from './door.ts';
+
+const protocol = 'gantry.shell';
+const path = /^\/shell\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)$/;
+const webSockets = new WebSocketServer({
+  ...socketOptions,
+  ...{ noServer: true, clientTracking: false, handleProtocols: () => protocol },
+});
+
+/** Never rejects: who is refused is told, and the socket closed. */
+export async function acceptShell(
+  { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
+  door: Door,
+): Promise<void> {
+  socket.on('error', () => socket.destroy());
+  try {
+    const viewer = await door.viewerOf(keyOf(request, door));
+    const place = placeOf(request);
+    webSockets.handleUpgrade(
+      request,
+      socket,
+      head,
+      (browser) => void join(browser, () => viewer.openShell(place)),
+    );
+  } catch (error) {
+    const { code = 500, message } = asApiError(error).toStatus();
+    const lines = [`HTTP/1.1 ${code} Refused`, 'connection: close', 'content-type: text/plain', '', message];
+    socket.end(lines.join('\r\n'));
+  }
+}
+
+function keyOf(request: IncomingMessage, door: Door): string {
+  const { headers } = request;
+  const origin = door.originOf(request);
+  if (headers.origin !== origin) throw new ApiError('Forbidden', `only pages of ${origin} may open a shell`);
+  const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
+  const given = asked === protocol ? key : '';
+  door.requireKey(given);
+  return given;
+}
+
+function placeOf({ url = '' }: IncomingMessage): ShellPlace {
+  const [, namespace, task, container] = path.exec(url) ?? [];
+  if (!namespace || !task || !container) throw new ApiError('NotFound', 'there is no such shell');
+  return { namespace, task, container };
+}
+
+/** Until one of them hangs up. */
+async function join(socket: WebSocket, open: () => Promise<ChannelSocket>): Promise<void> {
+  const browser = new ChannelSocket(socket, systemClock);
+  let task: ChannelSocket | undefined;
+  try {
+    task = await open();
+    // What ends one way is told the other way.
+    pass(browser, task)
+      .catch(() => {})
+      .finally(() => task?.close());
+    const code = await pass(task, browser);
+    browser.close(
+      'normal',
+      code === undefined ? 'the task is gone' : `the shell ended with exit code ${code}`,
+    );
+  } catch (error) {
+    browser.close('internalError', asApiError(error).message);
+  } finally {
+    task?.close();
+  }
+}
+
+/** Resolves with the exit code, if one came by. */
+async function pass(from: ChannelSocket, to: ChannelSocket): Promise<number | undefined> {
+  let code: number | undefined;
+  for await (const { channel: number, payload } of from.frames()) {
+    if (number === channel.status) code = exitCodeOf(payload);
+    else await to.send(number, payload);
+  }
+  return code;
+}

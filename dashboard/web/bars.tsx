@@ -1,0 +1,34 @@
+/** Bars: how far a job is, and how full something is. */
+import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import type { Job } from '../../api/kinds/resources.ts';
+import { type Fullness, segmentsOf } from './figures.ts';
+
+/** What its tasks do; the rest of the bar stays empty. */
+export function JobBar({ job }: { job: Job }) {
+  const segments = segmentsOf(job);
+  const shown = segments.reduce((sum, { count }) => sum + count, 0);
+  const all = Math.max(wantedTasks(job), shown, 1);
+  const title = segments.map(({ state, count }) => `${count} ${state}`).join(', ') || 'no tasks';
+  return (
+    <div class="bar" title={title}>
+      {segments.map(({ state, count }) => (
+        <i key={state} class={state} style={{ width: percent(count / all) }} />
+      ))}
+    </div>
+  );
+}
+
+export function FullnessBar({ of: { part, marks = [], text } }: { of: Fullness }) {
+  return (
+    <div class="bar" title={text}>
+      <i class={part > 0.9 ? 'pending' : 'running'} style={{ width: percent(part) }} />
+      {marks.map((mark) => (
+        <b key={mark} style={{ left: percent(mark) }} />
+      ))}
+    </div>
+  );
+}
+
+export function percent(part: number): string {
+  return `${Math.round(100 * Math.min(1, Math.max(0, part)))}%`;
+}

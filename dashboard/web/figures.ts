@@ -1,0 +1,126 @@
+/** What the pages show, as data. Pure. */
+import { expectedUseOf, roomOf } from '../../api/kinds/jobs/lent-room.ts';
+import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
+import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
+import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import {
+  formatAmount,
+  type ResourceAmounts,
+  type ResourceList,
+  resourceAmounts,
+} from '../../api/meta/quantity.ts';
+
+export interface Segment {
+  /** Also the name of its colour. */
+  state: 'succeeded' | 'running' | 'starting' | 'pending' | 'unknown';
+  count: number;
+}
+
+/** What there is of the tasks a job wants. */
+export function segmentsOf({ spec, status }: Pick<Job, 'spec' | 'status'>): Segment[] {
+  const { succeeded = 0, running = 0, pending = 0, unknown = 0, readyReplicas = 0 } = status;
+  const isService = spec.type !== 'Batch';
+  const segments: Segment[] = [
+    { state: 'succeeded', count: isService ? 0 : succeeded },
+    { state: 'running', count: isService ? readyReplicas : running },
+    { state: 'starting', count: isService ? Math.max(0, running - readyReplicas) : 0 },
+    { state: 'pending', count: pending },
+    { state: 'unknown', count: unknown },
+  ];
+  return segments.filter(({ count }) => count > 0);
+}
+
+export interface Reason {
+  reason: string;
+  tasks: Task[];
+}
+
+/** Why tasks wait, the most frequent first. */
+export function byReason(tasks: readonly Task[]): Reason[] {
+  const reasons = new Map<string, Task[]>();
+  for (const task of tasks) {
+    const reason = whyNotRunning(task.status) ?? (task.spec.nodeName ? 'starting' : 'not decided yet');
+    reasons.set(reason, [...(reasons.get(reason) ?? []), task]);
+  }
+  return [...reasons]
+    .map(([reason, those]) => ({ reason, tasks: those }))
+    .sort((left, right) => right.tasks.length - left.tasks.length);
+}
+
+/** Also the name of its colour. */
+export function nodeState({ spec, status }: Node): 'ready' | 'cordoned' | 'lost' {
+  if (!isConditionTrue(status.conditions, 'Ready')) return 'lost';
+  return spec.unschedulable ? 'cordoned' : 'ready';
+}
+
+export interface NodeMetrics {
+  metadata: { name: string };
+  usage: ResourceList;
+}
+
+export interface Fullness {
+  resource: string;
+  /** 0 to 1. */
+  part: number;
+  /** Places on the bar, likewise. */
+  marks?: number[];
+  text: string;
+}
+
+/** Of each resource that the queue says something of; the bar ends at its limit, or at the most there is to see. */
+export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>): Fullness[] {
+  const used = resourceAmounts(status.used);
+  const own = resourceAmounts(spec.guaranteed);
+  const limit = resourceAmounts(spec.limit);
+  return [...new Set([...Object.keys(own), ...Object.keys(limit)])].map((resource) => {
+    const all = limit[resource] ?? Math.max(own[resource] ?? 0, used[resource] ?? 0, 1);
+    const words = [`${status.used[resource] ?? 0} used`, `${spec.guaranteed[resource] ?? 0} guaranteed`];
+    if (spec.limit[resource]) words.push(`limit ${spec.limit[resource]}`);
+    return {
+      resource,
+      part: (used[resource] ?? 0) / all,
+      marks: [(own[resource] ?? 0) / all],
+      text: `${resource}: ${words.join(', ')}`,
+    };
+  });
+}
+
+/**
+ * Of what a node has, how much its tasks have asked for, and of that are expected to use; and of what it lends.
+ * `used`: what is in use now, on lent room as well.
+ */
+export function nodeFullness(
+  status: Node['status'],
+  tasks: readonly Pick<Task, 'metadata' | 'spec'>[],
+  used: ResourceAmounts = {},
+): Fullness[] {
+  const taken = takenRoom(tasks);
+  const expected: ResourceAmounts = status.reclaimable ? expectedUseOf(taken, status) : {};
+  return Object.entries(roomOf(status)).map(([resource, all]) => {
+    const requested = taken[resource] ?? 0;
+    const use = expected[resource];
+    const forecast =
+      use === undefined ? '' : `, of which ${shownAmount(resource, use)} is expected to be used`;
+    const now = used[resource] === undefined ? '' : `; ${shownAmount(resource, used[resource])} is in use`;
+    const text = `${shownAmount(resource, requested)} of ${shownAmount(resource, all)}${forecast}${now}`;
+    const marks = use === undefined || all === 0 ? {} : { marks: [use / all] };
+    return { resource, part: all === 0 ? 0 : requested / all, ...marks, text };
+  });
+}
+
+export function requestsText(spec: Task['spec']): string {
+  return Object.entries(taskRequests(spec))
+    .filter(([resource, amount]) => resource !== 'pods' && amount > 0)
+    .map(([resource, amount]) => `${resource} ${shownAmount(resource, amount)}`)
+    .join(', ');
+}
+
+/** Bytes as people read them. */
+export function shownAmount(resource: string, amount: number): string {
+  const isBytes = resource.endsWith('memory') || resource.endsWith('storage');
+  if (!isBytes || amount < 2 ** 20) return formatAmount(resource, amount);
+  const [unit, size] = amount < 2 ** 30 ? ['MiB', 2 ** 20] : ['GiB', 2 ** 30];
+  return `${Math.round((10 * amount) / size) / 10} ${unit}`;
+}

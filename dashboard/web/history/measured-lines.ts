@@ -1,0 +1,143 @@
+/** Measurements as the lines of charts, and what happened as their marks. Pure. */
+
+import type { Happening } from '../../../api/kinds/journal-entry.ts';
+import type { Measure, MeasuredThing, Measurements } from '../../../api/kinds/measurements.ts';
+
+export interface Line {
+  label: string;
+  /** A property of main.css. */
+  colour: string;
+  values: readonly (number | null)[];
+  isDashed?: boolean;
+}
+
+export interface Mark {
+  timeMs: number;
+  text: string;
+  isWarning: boolean;
+}
+
+export interface ChartData {
+  title: string;
+  lines: Line[];
+  band?: { least: (number | null)[]; most: (number | null)[] };
+  format: (value: number) => string;
+}
+
+type Column = (number | null)[];
+
+/** CPU, memory and tasks of the first thing that was measured. */
+export function chartsOf({ series: [first], times }: Measurements): ChartData[] {
+  if (!first) return [];
+  const { values } = first;
+  const columnOf = (measure: Measure): Column | undefined => {
+    const column = values[measure];
+    return column?.some((value) => value !== null) ? column : undefined;
+  };
+  const most = Math.max(
+    0,
+    ...(['memory', 'memoryRequests', 'memoryRoom'] as const).flatMap((measure) =>
+      (columnOf(measure) ?? []).map((value) => value ?? 0),
+    ),
+  );
+  const [unit, bytes] =
+    most < 2 ** 30 ? ['MiB', 2 ** 20] : most < 2 ** 40 ? ['GiB', 2 ** 30] : ['TiB', 2 ** 40];
+  return [
+    resourceChart('CPU, cores', 'cpu', { columnOf, size: 1000 }),
+    resourceChart(`Memory, ${unit}`, 'memory', { columnOf, size: bytes }),
+    taskChart(columnOf, times.length),
+  ].filter(({ lines }) => lines.length > 0);
+}
+
+function resourceChart(
+  title: string,
+  resource: 'cpu' | 'memory',
+  { columnOf, size }: { columnOf: (measure: Measure) => Column | undefined; size: number },
+): ChartData {
+  const scaled = (measure: Measure): Column | undefined =>
+    columnOf(measure)?.map((value) => value && value / size);
+  const line = (label: string, colour: string, values: Column | undefined, isDashed = false): Line[] =>
+    values ? [{ label, colour, values, isDashed }] : [];
+  const [used, room] = [scaled(resource), scaled(`${resource}Room`)];
+  const [least, most] = [scaled(`${resource}Least`), scaled(`${resource}Most`)];
+  return {
+    title,
+    lines: [
+      ...line('used', '--running', used),
+      ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
+      // Limits of all tasks of a node together bind nobody.
+      ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
+      ...line('capacity', '--quiet', room, true),
+    ],
+    ...(used && least && most ? { band: { least, most } } : {}),
+    format: (value) => (resource === 'cpu' ? shortNumber(value) : sizeText(value * size)),
+  };
+}
+
+const states = [
+  ['running', '--running'],
+  ['pending', '--pending'],
+  ['failed', '--unknown'],
+  ['unknown', '--quiet'],
+] as const;
+
+/** One task has no number of tasks. */
+function taskChart(columnOf: (measure: Measure) => Column | undefined, length: number): ChartData {
+  const known = states.flatMap(([state, colour]): Line[] => {
+    const column = columnOf(state);
+    return column
+      ? [{ label: state, colour, values: column.slice(0, length).map((value) => value ?? 0) }]
+      : [];
+  });
+  return { title: 'Tasks', lines: known, format: (value) => String(Math.round(value * 10) / 10) };
+}
+
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+
+function sizeText(bytes: number): string {
+  const power = Math.max(0, Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10)));
+  return `${shortNumber(bytes / 1024 ** power)} ${units[power]}`;
+}
+
+/** Three digits. */
+function shortNumber(value: number): string {
+  return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)));
+}
+
+const mostMarks = 200;
+
+/** What people changed, and what went wrong with nodes; of one thing also what went wrong with itself. */
+export function marksOf(happened: readonly Happening[], of: MeasuredThing): Mark[] {
+  const isOfOne = of !== 'cluster' && of !== 'queue';
+  const isWorth = (each: Happening): boolean =>
+    isByPerson(each) ? !(each.kind === 'Node' && each.what === 'Created') : isWrong(each, isOfOne);
+  return happened
+    .filter(isWorth)
+    .slice(-mostMarks)
+    .map((each) => ({
+      timeMs: Date.parse(each.time),
+      text: markText(each, of),
+      isWarning: each.isWarning === true,
+    }));
+}
+
+function isByPerson({ user }: Happening): boolean {
+  return user !== undefined && !user.startsWith('system:');
+}
+
+function isWrong({ isWarning, kind }: Happening, isOfOne: boolean): boolean {
+  return isWarning === true && (isOfOne || kind === 'Node');
+}
+
+/** `image: web:1.8 → web:1.9`, `n2 not ready`: with the name where it may be any. */
+function markText({ kind, name, what, details, user }: Happening, of: MeasuredThing): string {
+  const [, field, change] =
+    /^(?:\S*\.)?([\w-]+)(?:\[\d+\])?: ([^,]+? → [^,]+?)(?:,| {2}by |$)/.exec(details) ?? [];
+  const spoken = what
+    .replace(kind, '')
+    .replace(/\B[A-Z]/g, ' $&')
+    .trim()
+    .toLowerCase();
+  const words = user !== undefined && field ? `${field} ${change}` : spoken;
+  return kind.toLowerCase() === of ? words : `${name} ${words}`;
+}

@@ -1,0 +1,79 @@
+/**
+ * The last day of one thing: what it used and requested, and what happened to it, for the same part of time.
+ *
+ * This room: the past in the dashboard: charts, and what is marked on them.
+ */
+import type { ComponentChildren } from 'preact';
+import { useCallback, useMemo, useState } from 'preact/hooks';
+import type { Happening } from '../../../api/kinds/journal-entry.ts';
+import type { MeasuredThing, Measurements } from '../../../api/kinds/measurements.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { Answer } from '../parts.tsx';
+import { usePolled } from '../polled.ts';
+import { Chart } from './chart.tsx';
+import { chartsOf, marksOf } from './measured-lines.ts';
+import type { Range } from './range.ts';
+import { Timeline } from './timeline.tsx';
+
+const hourMs = 3_600_000;
+const spans = [1, 6, 24];
+const everyMs = 60_000;
+
+interface Asked {
+  of: MeasuredThing;
+  namespace?: string;
+  name?: string;
+  /** As `gantry timeline` takes it: `job/web`. */
+  target?: string;
+  /** Stands between the charts and what happened. */
+  children?: ComponentChildren;
+}
+
+export function Past({ of, namespace, name, target, children }: Asked) {
+  const query = new URLSearchParams({ of, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
+  const measured = usePolled<Measurements>(`/measurements?${query}`, { everyMs });
+  const about = new URLSearchParams({ ...(namespace ? { namespace } : {}), ...(target ? { target } : {}) });
+  const happened = usePolled<Happening[]>(`/timeline?${about}`, { everyMs });
+  const [chosen, setChosen] = useState<Range | number>(6);
+  const choose = useCallback((range: Range) => setChosen(range), []);
+  const data = measured.data;
+  const charts = useMemo(() => (data ? chartsOf(data) : []), [data]);
+  const marks = useMemo(() => marksOf(happened.data ?? [], of), [happened.data, of]);
+  const { range, whole } = useMemo(() => rangesOf(chosen, data?.times ?? []), [chosen, data]);
+  return (
+    <section aria-label="The last day">
+      <h2>
+        The last{' '}
+        {spans.map((hours) => (
+          <button key={hours} type="button" aria-pressed={chosen === hours} onClick={() => setChosen(hours)}>
+            {hours === 1 ? 'hour' : `${hours} hours`}
+          </button>
+        ))}
+      </h2>
+      <Answer of={measured}>
+        {({ times }) =>
+          times.length < 2 ? (
+            <p class="quiet">Measurements come every minute; the first line needs two of them.</p>
+          ) : (
+            <div class="charts">
+              {charts.map((chart) => (
+                <Chart key={chart.title} {...{ ...chart, times, marks, range, whole, choose }} />
+              ))}
+            </div>
+          )
+        }
+      </Answer>
+      {children}
+      <Answer of={happened}>{(items) => <Timeline items={items} range={range} />}</Answer>
+    </section>
+  );
+}
+
+/** Numbers are hours until now. What is empty before the first measurement is left out. */
+function rangesOf(chosen: Range | number, times: readonly number[]): { range: Range; whole: Range } {
+  const toMs = Math.max(systemClock.now(), times.at(-1) ?? 0);
+  const firstMs = Math.min(times[0] ?? 0, toMs - 5 * 60_000);
+  const whole = { fromMs: Math.max(firstMs, toMs - 24 * hourMs), toMs };
+  if (typeof chosen !== 'number') return { range: chosen, whole };
+  return { range: { fromMs: Math.max(whole.fromMs, toMs - chosen * hourMs), toMs }, whole };
+}

@@ -1,0 +1,77 @@
+/** One job: how it is, what its tasks do, why they do not, what they write, and what has happened. */
+import { readiness } from '../../api/kinds/jobs/job-state.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import { Actions } from './actions.tsx';
+import { JobBar } from './bars.tsx';
+import { Events } from './events.tsx';
+import { Answer } from './parts.tsx';
+import { Past } from './history/past.tsx';
+import { usePolled, usePolledList } from './polled.ts';
+import { Tasks } from './tasks.tsx';
+import { Why } from './why.tsx';
+
+export function JobPage({ namespace, name }: { namespace: string; name: string }) {
+  const path = `/apis/gantry.dev/v1/namespaces/${namespace}`;
+  const labelSelector = `gantry.dev/job=${name}`;
+  const job = usePolled<Job>(`${path}/jobs/${name}`);
+  const isQueued = conditionOf(job.data?.status.conditions, 'Admitted')?.status === 'False';
+  const hasPending = (job.data?.status.pending ?? 0) > 0;
+  return (
+    <>
+      <h1>
+        {namespace}/{name}
+      </h1>
+      <Answer of={job}>
+        {(found) => (
+          <>
+            <JobBar job={found} />
+            <p>{[found.status.phase, `${readiness(found)} tasks`, ...messagesOf(found)].join(' · ')}</p>
+          </>
+        )}
+      </Answer>
+      {job.data && (
+        <Actions
+          target={`job/${name}`}
+          namespace={namespace}
+          replicas={job.data.spec.replicas}
+          without={pointlessFor(job.data)}
+        />
+      )}
+      {isQueued && <Why path={`/why/${namespace}/job/${name}`} />}
+      {!isQueued && hasPending && <WhyUnplaced {...{ namespace, labelSelector }} path={`${path}/tasks`} />}
+      <Past of="job" namespace={namespace} name={name} target={`job/${name}`}>
+        <Tasks path={`${path}/tasks`} labelSelector={labelSelector} />
+      </Past>
+      {job.data && <Events path={`/api/v1/namespaces/${namespace}/events`} uid={job.data.metadata.uid} />}
+    </>
+  );
+}
+
+/** Of the first task that has no node, if there is one. */
+function WhyUnplaced({
+  path,
+  namespace,
+  labelSelector,
+}: Record<'path' | 'namespace' | 'labelSelector', string>) {
+  const fieldSelector = 'status.phase=Pending,spec.nodeName=';
+  const unplaced = usePolledList<Task>(
+    path,
+    { labelSelector, fieldSelector, limit: '1' },
+    { properties: [] },
+  );
+  const name = unplaced.data?.items[0]?.metadata.name;
+  return name === undefined ? null : <Why key={name} path={`/why/${namespace}/${name}`} />;
+}
+
+/** Only services have a number of tasks, and only updates that wait after their canaries are promoted. */
+function pointlessFor({ spec, status }: Job): string[] {
+  const isWaiting = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';
+  return [...(spec.type === 'Service' ? [] : ['scale']), ...(isWaiting ? [] : ['promote'])];
+}
+
+function messagesOf({ status }: Job): string[] {
+  return (status.conditions ?? []).flatMap(({ type, message }) =>
+    ['Admitted', 'Progressing', 'Failed', 'Complete', 'Reverted'].includes(type) && message ? [message] : [],
+  );
+}

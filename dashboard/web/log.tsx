@@ -1,0 +1,138 @@
+/** What a container writes, as it comes; with a word to search for, the lines that have it, from all that is kept. */
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { systemClock, type Timer } from '../../lib/clock.ts';
+import { askForText } from './ask.ts';
+import { type LogEnd, mostLines, withText } from './log-lines.ts';
+
+interface LogProps {
+  /** Of the task's log. */
+  path: string;
+  containers: readonly string[];
+  /** Of a task that is gone: where to look. */
+  query?: Record<string, string>;
+}
+
+const firstLines = '500';
+/** Pages are drawn no more often, however much is written. */
+const drawEveryMs = 200;
+const typingMs = 300;
+
+export function Log({ path, containers, query = {} }: LogProps) {
+  const [container = '', choose] = useState(containers[0]);
+  const [typed, type] = useState('');
+  const word = useLater(typed, typingMs);
+  const isGone = 'uid' in query;
+  const parameters = new URLSearchParams({
+    ...{ container, ...query },
+    ...(isGone ? {} : { follow: 'true', followRestarts: 'true' }),
+    ...(word === '' ? { tailLines: firstLines } : { grep: word, tailLines: String(mostLines) }),
+  });
+  const { lines, problem, isOver } = useLines(`${path}?${parameters}`);
+  const end = useFollowedEnd(lines);
+  return (
+    <>
+      <h2>Log</h2>
+      <p class="choices">
+        <input
+          type="search"
+          placeholder="search the whole log"
+          aria-label="Only lines with"
+          onInput={({ currentTarget }) => type(currentTarget.value)}
+        />
+        {containers.length > 1 &&
+          containers.map((name) => (
+            <button key={name} type="button" aria-pressed={name === container} onClick={() => choose(name)}>
+              {name}
+            </button>
+          ))}
+        <span class="quiet">{isOver ? 'ended' : 'live'}</span>
+      </p>
+      {problem && <p class="error">{problem}</p>}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls by keys */}
+      <pre ref={end} tabIndex={0} role="log" aria-live="off" aria-label={`Log of ${container}`}>
+        {lines.map((line, at) => (
+          <Line key={at} {...{ line, word }} />
+        ))}
+        {lines.length === 0 && (word === '' ? 'nothing yet' : 'no line has that')}
+      </pre>
+    </>
+  );
+}
+
+function Line({ line, word }: { line: string; word: string }) {
+  const parts = word === '' ? [line] : line.split(word);
+  return (
+    <div>
+      {parts.map((part, at) => (
+        <>
+          {at > 0 && <mark>{word}</mark>}
+          {part}
+        </>
+      ))}
+    </div>
+  );
+}
+
+interface Lines {
+  lines: readonly string[];
+  problem?: string;
+  isOver: boolean;
+}
+
+/** The last of them, while they come. */
+function useLines(path: string): Lines {
+  const [state, setState] = useState<Lines>({ lines: [], isOver: false });
+  useEffect(() => {
+    const leaving = new AbortController();
+    let log: LogEnd = { lines: [], rest: '' };
+    let drawing: Timer | undefined;
+    const draw = (end: Partial<Lines> = {}): void => {
+      drawing?.cancel();
+      drawing = undefined;
+      const { lines, rest } = log;
+      if (!leaving.signal.aborted)
+        setState({ lines: rest === '' ? lines : [...lines, rest], isOver: false, ...end });
+    };
+    draw();
+    const take = (text: string): void => {
+      log = withText(log, text);
+      drawing ??= systemClock.after(drawEveryMs, () => draw());
+    };
+    askForText(path, take, { signal: leaving.signal })
+      .then(() => draw({ isOver: true }))
+      .catch((error: Error) => draw({ isOver: true, problem: error.message }));
+    return () => {
+      leaving.abort();
+      drawing?.cancel();
+    };
+  }, [path]);
+  return state;
+}
+
+/** Stays at the end while the reader is there. */
+function useFollowedEnd(lines: readonly string[]) {
+  const element = useRef<HTMLPreElement>(null);
+  const isAtEnd = useRef(true);
+  useEffect(() => {
+    const box = element.current!;
+    const note = (): void => {
+      isAtEnd.current = box.scrollHeight - box.scrollTop - box.clientHeight < 30;
+    };
+    box.addEventListener('scroll', note, { passive: true });
+    return () => box.removeEventListener('scroll', note);
+  }, []);
+  useEffect(() => {
+    if (isAtEnd.current) element.current!.scrollTop = element.current!.scrollHeight;
+  }, [lines]);
+  return element;
+}
+
+/** The value once it has stayed for so long. */
+function useLater<T>(value: T, ms: number): T {
+  const [later, setLater] = useState(value);
+  useEffect(() => {
+    const timer = systemClock.after(ms, () => setLater(value));
+    return () => timer.cancel();
+  }, [value, ms]);
+  return later;
+}

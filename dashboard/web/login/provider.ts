@@ -1,0 +1,71 @@
+/**
+ * A login with an OpenID Connect provider, as far as the browser has a part in it (dashboard/server/login-routes.ts). What it
+ * keeps for it, the token that renews a login included, ends with the tab.
+ *
+ * This room: who looks at the dashboard of an API server.
+ */
+import { answerTo } from '../answer.ts';
+import { currentKey, keepKey } from './key.ts';
+
+interface Tokens {
+  idToken: string;
+  refreshToken?: string;
+}
+
+const begunItem = 'login';
+const renewalItem = 'renewal';
+let renewing: Promise<void> | undefined;
+
+/** Leaves this page for the provider's. */
+export async function beginLogin(provider: string): Promise<void> {
+  const { address, ...secrets } = await step<{ address: string }>('begin', { provider });
+  sessionStorage.setItem(begunItem, JSON.stringify({ ...secrets, provider, hash: location.hash }));
+  location.assign(address);
+}
+
+/** Does nothing unless a provider has just sent the browser back. Then the page is again the one where the login began. */
+export async function finishLogin(): Promise<void> {
+  const { search: query, pathname } = location;
+  const begun = take<{ provider: string; hash: string }>(begunItem);
+  if (query === '') return;
+  history.replaceState(null, '', pathname + (begun?.hash ?? ''));
+  if (begun) keep(begun.provider, await step<Tokens>('finish', { ...begun, query }));
+}
+
+/** For a key that was refused: resolves when there is another, or none. Requests that are refused together renew once. */
+export async function renewLogin(refused: string): Promise<void> {
+  if (currentKey() !== refused) return;
+  renewing ??= renew().finally(() => {
+    renewing = undefined;
+  });
+  await renewing;
+}
+
+export function logOut(): void {
+  sessionStorage.removeItem(renewalItem);
+  keepKey('');
+}
+
+async function renew(): Promise<void> {
+  const renewal = take<{ provider: string; key: string }>(renewalItem);
+  // Another tab may have logged out, or in as somebody else.
+  if (!renewal || renewal.key !== currentKey()) return logOut();
+  const { key: _key, ...asked } = renewal;
+  await step<Tokens>('renew', asked).then((tokens) => keep(renewal.provider, tokens), logOut);
+}
+
+function keep(provider: string, { idToken: key, refreshToken }: Tokens): void {
+  if (refreshToken) sessionStorage.setItem(renewalItem, JSON.stringify({ provider, refreshToken, key }));
+  keepKey(key);
+}
+
+function take<T>(item: string): T | null {
+  const text = sessionStorage.getItem(item);
+  sessionStorage.removeItem(item);
+  return JSON.parse(text ?? 'null');
+}
+
+async function step<T>(name: string, fields: object): Promise<T> {
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' } };
+  return (await answerTo(`/login/${name}`, { ...request, body: JSON.stringify(fields) })).json();
+}

@@ -1,0 +1,57 @@
+/** Where nodes stand, and how full they are. Pure. */
+import type { Measure, MeasuredSeries } from '../../../api/kinds/measurements.ts';
+import type { Node } from '../../../api/kinds/resources.ts';
+
+export const fills = {
+  cpuRequests: 'CPU requested',
+  memoryRequests: 'memory requested',
+  cpu: 'CPU used',
+  memory: 'memory used',
+} as const satisfies Partial<Record<Measure, string>>;
+export type Fill = keyof typeof fills;
+
+/** Of what the node has for tasks; undefined: nobody has measured it. */
+export function partOf(series: MeasuredSeries | undefined, fill: Fill): number | undefined {
+  const room = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
+  if (!series || !room) return undefined;
+  const amount = series.values[fill]?.at(-1);
+  // Where nothing runs, nothing is requested.
+  if (typeof amount !== 'number') return fill.endsWith('Requests') ? 0 : undefined;
+  return amount / room;
+}
+
+interface Zone {
+  zone: string;
+  racks: { rack: string; nodes: Node[] }[];
+}
+
+export const placeLabels = {
+  zone: 'topology.kubernetes.io/zone',
+  rack: 'topology.kubernetes.io/rack',
+} as const;
+const collator = new Intl.Collator('en', { numeric: true });
+
+/** In the order in which people count: n2 before n10. Those without a label come last. */
+export function racksOf(nodes: readonly Node[]): Zone[] {
+  const zones = new Map<string, Map<string, Node[]>>();
+  const sorted = [...nodes].sort((left, right) => collator.compare(left.metadata.name, right.metadata.name));
+  for (const node of sorted) {
+    const [zone, rack] = [placeLabels.zone, placeLabels.rack].map(
+      (label) => node.metadata.labels?.[label] ?? '',
+    );
+    const racks = zones.get(zone!) ?? new Map<string, Node[]>();
+    zones.set(zone!, racks);
+    racks.set(rack!, [...(racks.get(rack!) ?? []), node]);
+  }
+  const inOrder = <T>(map: Map<string, T>): [string, T][] =>
+    [...map].sort(
+      ([left], [right]) => Number(left === '') - Number(right === '') || collator.compare(left, right),
+    );
+  return inOrder(zones).map(([zone, racks]) => ({
+    zone: zone || 'no zone',
+    racks: inOrder(racks).map(([rack, within]) => ({
+      rack: (rack.startsWith(`${zone}-`) ? rack.slice(zone.length + 1) : rack) || 'no rack',
+      nodes: within,
+    })),
+  }));
+}

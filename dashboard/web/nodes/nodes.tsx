@@ -1,0 +1,76 @@
+/**
+ * All machines: how they are, and how much of them is in use.
+ *
+ * This room: machines in the dashboard.
+ */
+import type { Node } from '../../../api/kinds/resources.ts';
+import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
+import { addressOf } from '../address.ts';
+import { FullnessBar, percent } from '../bars.tsx';
+import { type NodeMetrics, nodeState } from '../figures.ts';
+import { Answer } from '../parts.tsx';
+import { usePolledList } from '../polled.ts';
+import { NodeMap } from './node-map.tsx';
+import { placeLabels } from './node-places.ts';
+
+/** Of more, each is a square of a map. */
+const mostTiles = 60;
+const everyMs = 10_000;
+const properties = [
+  ...['labels', ...Object.values(placeLabels), 'spec', 'unschedulable'],
+  ...['status', 'conditions', 'type', 'allocatable', 'cpu', 'memory'],
+];
+
+export function Nodes() {
+  const nodes = usePolledList<Node>('/api/v1/nodes', { limit: '0' }, { everyMs, properties });
+  return (
+    <>
+      <h1>Nodes</h1>
+      <Answer of={nodes}>
+        {({ items }) => (items.length > mostTiles ? <NodeMap nodes={items} /> : <NodeTiles nodes={items} />)}
+      </Answer>
+    </>
+  );
+}
+
+/** Each agent is asked what is used now. */
+function NodeTiles({ nodes }: { nodes: readonly Node[] }) {
+  const metrics = usePolledList<NodeMetrics>('/apis/metrics.k8s.io/v1beta1/nodes');
+  const usage = new Map(metrics.data?.items.map((one) => [one.metadata.name, resourceAmounts(one.usage)]));
+  return (
+    <div class="nodes">
+      {nodes.map((node) => (
+        <NodeTile key={node.metadata.name} node={node} usage={usage.get(node.metadata.name)} />
+      ))}
+    </div>
+  );
+}
+
+/** Simulated nodes have no usage, and those that cannot be heard tell none. */
+function NodeTile({ node, usage }: { node: Node; usage: ResourceAmounts | undefined }) {
+  const { name } = node.metadata;
+  const state = nodeState(node);
+  return (
+    <a class={`node ${state}`} href={addressOf('nodes', name)} title={`${name} is ${state}`}>
+      {name}
+      {usage ? (
+        <Usage of={usage} has={resourceAmounts(node.status.allocatable)} />
+      ) : (
+        <small>usage unknown</small>
+      )}
+    </a>
+  );
+}
+
+function Usage({ of: usage, has }: { of: ResourceAmounts; has: ResourceAmounts }) {
+  return ['cpu', 'memory'].map((resource) => {
+    const part = (usage[resource] ?? 0) / (has[resource] || 1);
+    const text = `${resource} ${percent(part)}`;
+    return (
+      <small key={resource}>
+        {text}
+        <FullnessBar of={{ resource, part, text: `${text} in use` }} />
+      </small>
+    );
+  });
+}

@@ -1,0 +1,87 @@
+/** What several pages show alike. */
+import type { ComponentChildren } from 'preact';
+import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
+import type { Task } from '../../api/kinds/resources.ts';
+import type { ObjectList } from '../../api/meta/object-meta.ts';
+import { addressOf } from './address.ts';
+import type { Polled } from './polled.ts';
+
+/** What tells where a task belongs, where it is, and why it does not run. */
+export const taskProperties = [
+  ...['labels', frameworkLabel, 'spec', 'job', 'nodeName'],
+  ...[
+    'status',
+    'phase',
+    'message',
+    'pending',
+    'initContainerStatuses',
+    'containerStatuses',
+    'state',
+    'waiting',
+  ],
+];
+
+/** With its namespace, and the way to its job or its framework. */
+export function TaskName({ of: { metadata, spec } }: { of: Task }) {
+  const { name, namespace = '', labels = {} } = metadata;
+  const shown = `${namespace}/${name}`;
+  const framework = labels[frameworkLabel];
+  const owner = spec.job ? ['jobs', namespace, spec.job] : framework && ['frameworks', namespace, framework];
+  return owner ? <a href={addressOf(...owner)}>{shown}</a> : shown;
+}
+
+/** The children, made from the answer; or why there is none. */
+export function Answer<T>({
+  of: { data, error },
+  children,
+}: {
+  of: Polled<T>;
+  children: (data: T) => ComponentChildren;
+}) {
+  return (
+    <>
+      {error && <p class="error">{error}</p>}
+      {data ? children(data) : !error && <p class="quiet">…</p>}
+    </>
+  );
+}
+
+/** The children, made from the items; and that there are more. The server counts them only where nothing is selected. */
+export function Listed<T>({
+  of,
+  children,
+}: {
+  of: Polled<ObjectList<T>>;
+  children: (items: T[]) => ComponentChildren;
+}) {
+  return (
+    <Answer of={of}>
+      {({ items, metadata: { continue: next, remainingItemCount: count } }) => (
+        <>
+          {children(items)}
+          {next && (
+            <p class="quiet">
+              These are the first {items.length}; there are {count} more.
+            </p>
+          )}
+        </>
+      )}
+    </Answer>
+  );
+}
+
+export function Table({ head, rows }: { head: string[]; rows: ComponentChildren[] }) {
+  if (rows.length === 0) return <p class="quiet">none</p>;
+  return (
+    <table>
+      <thead>
+        <tr>
+          {head.map((name) => (
+            <th key={name}>{name}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{rows}</tbody>
+    </table>
+  );
+}

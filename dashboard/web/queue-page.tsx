@@ -1,0 +1,29 @@
+/** One queue: what it has beside what it may, over time. */
+import type { Queue } from '../../api/kinds/resources.ts';
+import { FullnessBar } from './bars.tsx';
+import { queueFullness } from './figures.ts';
+import { Answer } from './parts.tsx';
+import { Past } from './history/past.tsx';
+import { usePolled } from './polled.ts';
+
+export function QueuePage({ name }: { name: string }) {
+  return (
+    <>
+      <h1>{name}</h1>
+      <Answer of={usePolled<Queue>(`/apis/gantry.dev/v1/queues/${name}`)}>
+        {({ spec, status }) => (
+          <>
+            <p>{`${status.admitted} tasks, ${status.waiting} wait`}</p>
+            {queueFullness({ spec, status }).map((fullness) => (
+              <div key={fullness.resource}>
+                {fullness.text}
+                <FullnessBar of={fullness} />
+              </div>
+            ))}
+          </>
+        )}
+      </Answer>
+      <Past of="queue" name={name} target={`queue/${name}`} />
+    </>
+  );
+}

@@ -1,0 +1,39 @@
+/** What queues have, beside what they may. */
+import type { Queue } from '../../api/kinds/resources.ts';
+import { addressOf } from './address.ts';
+import { FullnessBar } from './bars.tsx';
+import { queueFullness } from './figures.ts';
+import { Listed, Table } from './parts.tsx';
+import { usePolledList } from './polled.ts';
+
+export function Queues() {
+  return (
+    <>
+      <h2>Queues</h2>
+      <Listed of={usePolledList<Queue>('/apis/gantry.dev/v1/queues')}>
+        {(items) => (
+          <Table
+            head={['Queue', 'Used, beside its guarantee and its limit', 'Tasks', 'Waiting']}
+            rows={items.map(({ metadata: { name }, spec, status }) => (
+              <tr key={name}>
+                <td>
+                  <a href={addressOf('queues', name)}>{name}</a>
+                </td>
+                <td>
+                  {queueFullness({ spec, status }).map((fullness) => (
+                    <div key={fullness.resource}>
+                      {fullness.text}
+                      <FullnessBar of={fullness} />
+                    </div>
+                  ))}
+                </td>
+                <td class="number">{status.admitted}</td>
+                <td class="number">{status.waiting}</td>
+              </tr>
+            ))}
+          />
+        )}
+      </Listed>
+    </>
+  );
+}

@@ -1,0 +1,36 @@
+/** Tasks that do not run yet, by the reason. */
+import type { Task } from '../../api/kinds/resources.ts';
+import { byReason } from './figures.ts';
+import { Listed, Table, TaskName, taskProperties } from './parts.tsx';
+import { usePolledList } from './polled.ts';
+
+/** `api`: the path below which `tasks` are. */
+export function Waiting({ api, everyMs }: { api: string; everyMs: number }) {
+  const waiting = usePolledList<Task>(
+    `${api}/tasks`,
+    { fieldSelector: 'status.phase=Pending' },
+    { properties: taskProperties, everyMs },
+  );
+  if (waiting.data?.items.length === 0) return null;
+  return (
+    <>
+      <h2>What waits</h2>
+      <Listed of={waiting}>
+        {(items) => (
+          <Table
+            head={['Tasks', 'Why', 'Such as']}
+            rows={byReason(items).map(({ reason, tasks }) => (
+              <tr key={reason}>
+                <td class="number">{tasks.length}</td>
+                <td>{reason}</td>
+                <td>
+                  <TaskName of={tasks[0]!} />
+                </td>
+              </tr>
+            ))}
+          />
+        )}
+      </Listed>
+    </>
+  );
+}

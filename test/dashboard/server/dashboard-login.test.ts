@@ -1,0 +1,190 @@
+/** The dashboard at an API server's `/ui`: everybody sees and does there what their own token lets them, and no more. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { WebSocket } from 'ws';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { providerFetch } from '../../../lib/provider-fetch.ts';
+import type { HttpServer } from '../../../client/transport/http-server.ts';
+import { serveBesideApiServer } from '../../../dashboard/server/beside-api-server.ts';
+import { ApiServerProcess } from '../../kit/api-server-process.ts';
+import { patience } from '../../kit/eventually.ts';
+
+const clock = new VirtualClock();
+const stop = new AbortController();
+let directory: string;
+let api: ApiServerProcess;
+let dashboard: HttpServer;
+let origin = '';
+/** Of the accounts `editor`, who may edit in `team-a`, and `stranger`, who may nothing. */
+const tokens = { editor: '', stranger: '' };
+
+const jobs = '/apis/gantry.dev/v1/namespaces/team-a/jobs';
+const bindings = '/apis/rbac.authorization.k8s.io/v1/namespaces/team-a/rolebindings';
+const accounts = '/api/v1/namespaces/team-a/serviceaccounts';
+
+async function create(path: string, object: object): Promise<{ status: { token: string } }> {
+  const { status, body } = await api.request({ method: 'POST', path, body: JSON.stringify(object) });
+  expect(status, body).toBe(201);
+  return JSON.parse(body);
+}
+
+function bind(account: string, role: string): Promise<unknown> {
+  return create(bindings, {
+    metadata: { name: account },
+    roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: role },
+    subjects: [{ kind: 'ServiceAccount', name: account, namespace: 'team-a' }],
+  });
+}
+
+async function tokenOf(account: string): Promise<string> {
+  await create(accounts, { metadata: { name: account } });
+  const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} };
+  return (await create(`${accounts}/${account}/token`, request)).status.token;
+}
+
+function start(): Promise<HttpServer> {
+  return serveBesideApiServer({
+    ...{ server: origin, ca: async () => api.authority.certPem, files: directory },
+    ...{ socket: join(directory, 'socket'), signal: stop.signal, clock },
+  });
+}
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'gantry-dashboard-'));
+  writeFileSync(join(directory, 'index.html'), '<p>the page</p>');
+  api = await ApiServerProcess.start(['--dashboard-socket', join(directory, 'socket')]);
+  origin = `https://127.0.0.1:${api.port}`;
+  dashboard = await start();
+  await create('/api/v1/namespaces', { metadata: { name: 'team-a' } });
+  tokens.editor = await tokenOf('editor');
+  tokens.stranger = await tokenOf('stranger');
+  await bind('editor', 'edit');
+  const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
+  await create(jobs, { metadata: { name: 'shop' }, spec: { type: 'Service', template } });
+});
+afterAll(async () => {
+  stop.abort();
+  await dashboard?.close();
+  await api?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+async function ask(path: string, token?: string, more: { body?: object; origin?: string } = {}) {
+  const answer = await providerFetch({ ca: api.authority.certPem, timeoutMs: 60_000 })(
+    `${origin}/ui${path}`,
+    {
+      method: more.body ? 'POST' : 'GET',
+      headers: {
+        // As a page that asks again: what was made for another viewer will do.
+        'cache-control': 'max-age=3600',
+        ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+        ...(more.body ? { 'content-type': 'application/json', origin: more.origin ?? origin } : {}),
+      },
+      body: more.body && JSON.stringify(more.body),
+    },
+  );
+  return { status: answer.status, body: await answer.text(), location: answer.headers.get('location') };
+}
+
+test('everybody gets the pages, and nobody sees the cluster without a token of it', async () => {
+  expect(await ask('')).toMatchObject({ status: 308, location: '/ui/' });
+  expect(await ask('/')).toMatchObject({ status: 200, body: '<p>the page</p>' });
+  expect(await ask('/login')).toMatchObject({ status: 200, body: '[]' });
+  for (const token of [undefined, 'guessed'])
+    for (const path of [jobs, '/user', '/timeline']) expect((await ask(path, token)).status, path).toBe(401);
+});
+
+test('a certificate that a browser shows by itself opens nothing there', async () => {
+  expect((await api.request({ path: `/ui${jobs}` })).status).toBe(401);
+});
+
+test('what one viewer has read is not given to another who may not', async () => {
+  expect((await ask('/user', tokens.editor)).body).toBe('{"name":"system:serviceaccount:team-a:editor"}');
+  expect(await ask(jobs, tokens.editor)).toMatchObject({
+    status: 200,
+    body: expect.stringContaining('shop'),
+  });
+  expect(await ask(jobs, tokens.stranger)).toMatchObject({
+    status: 403,
+    body: expect.stringContaining('team-a:stranger'),
+  });
+  const actions = '/actions?target=job/shop&namespace=team-a';
+  expect(JSON.parse((await ask(actions, tokens.editor)).body)).toContain('scale');
+  expect((await ask(actions, tokens.stranger)).body).toBe('[]');
+});
+
+test('a response about the past is not shared, as viewers may see different parts of it', async () => {
+  const token = await tokenOf('historian');
+  await bind('historian', 'view');
+  const versions = `${jobs}/later?versions=true`;
+  const own = await ask(versions, tokens.editor);
+  const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
+  await create(jobs, { metadata: { name: 'later' }, spec: { type: 'Service', template } });
+  await expect.poll(async () => (await ask(versions, token)).body, patience).toContain('"revision"');
+  expect(own).toMatchObject({ status: 200, body: expect.not.stringContaining('"revision"') });
+  expect(await ask(versions, tokens.editor)).toEqual(own);
+});
+
+test('who loses a right sees no more of it after half a minute', async () => {
+  const token = await tokenOf('guest');
+  await bind('guest', 'view');
+  const status = async (): Promise<number> => (await ask(jobs, token)).status;
+  await expect.poll(status, patience).toBe(200);
+  await api.request({ method: 'DELETE', path: `${bindings}/guest` });
+  const headers = { 'impersonate-user': 'system:serviceaccount:team-a:guest' };
+  await expect.poll(async () => (await api.request({ path: jobs, headers })).status, patience).toBe(403);
+  await clock.advance(30_000);
+  await ask(jobs, tokens.editor);
+  expect(await status()).toBe(403);
+  await api.request({ method: 'DELETE', path: `${accounts}/guest` });
+  await expect.poll(status, patience).toBe(401);
+});
+
+test('buttons act as who presses them, and only from its own pages', async () => {
+  const body = { action: 'scale', target: 'job/shop', namespace: 'team-a', replicas: 3 };
+  expect((await ask('/actions', tokens.editor, { body, origin: 'https://evil.example' })).status).toBe(403);
+  expect((await ask('/actions', tokens.stranger, { body })).body).toMatch(/^error: .*team-a:stranger/);
+  const replicas = async () => JSON.parse((await api.request({ path: `${jobs}/shop` })).body).spec.replicas;
+  expect(await replicas()).toBe(1);
+  expect((await ask('/actions', tokens.editor, { body })).body).toContain('scaled');
+  expect(await replicas()).toBe(3);
+});
+
+test('regression: a refusal comes back, however much was sent with the request', async () => {
+  const long = { body: { text: 'x'.repeat(2 ** 18) }, origin: 'https://evil.example' };
+  for (let time = 0; time < 50; time++) expect((await ask('/actions', tokens.editor, long)).status).toBe(403);
+});
+
+test('a shell is opened with the rights of who asks for it', async () => {
+  const end = (token: string, from = origin): Promise<string> =>
+    new Promise((resolve) => {
+      const address = `wss://127.0.0.1:${api.port}/ui/shell/team-a/none/main`;
+      const socket = new WebSocket(address, ['gantry.shell', token], {
+        origin: from,
+        ca: api.authority.certPem,
+      });
+      socket.on('close', (_code, reason) => resolve(String(reason)));
+      socket.on('error', ({ message }) => resolve(message));
+    });
+  expect(await end(tokens.editor)).toContain('not found');
+  expect(await end(tokens.stranger)).toContain('forbidden');
+  expect(await end('guessed')).toContain('401');
+  expect(await end(tokens.editor, 'https://evil.example')).toContain('403');
+});
+
+test('a login is begun with no provider but those that the cluster trusts', async () => {
+  expect(await ask('/login/begin', undefined, { body: { provider: origin } })).toMatchObject({
+    status: 400,
+    body: expect.stringContaining('provider: want one that the cluster trusts'),
+  });
+});
+
+test('the API server says when the dashboard is away, and viewers go on with the next', async () => {
+  await dashboard.close();
+  expect((await ask('/')).status).toBe(503);
+  writeFileSync(join(directory, 'socket'), 'what a killed one leaves');
+  dashboard = await start();
+  expect((await ask(jobs, tokens.editor)).status).toBe(200);
+});

@@ -1,0 +1,111 @@
+import { describe, expect, it } from 'vitest';
+import { type Random, seededRandom } from '../../../lib/random.ts';
+import type { OfferedRoom } from '../../../mesos/allocator/offered-room.ts';
+import { amountsOf, MesosCell } from './mesos-cell.ts';
+
+const seeds = Array.from({ length: 10 }, (_, seed) => seed);
+const roles = ['*', 'research', 'research/crawl', 'web', 'web/shop', 'batch'];
+
+/** Does at random what masters do, and remembers which offers are out. */
+class RandomMaster {
+  readonly cell: MesosCell;
+  readonly random: Random;
+  readonly free = new Map<string, number>();
+  readonly out = new Set<OfferedRoom>();
+
+  constructor(seed: number) {
+    this.random = seededRandom(seed);
+    this.cell = new MesosCell({ random: this.random, offerTimeoutMs: 5000 });
+    this.cell.allocator.setQueues([
+      { name: 'research', weight: 2, guaranteed: { cpu: 8000 }, limit: { cpu: 20_000 } },
+      { name: 'web', weight: 1, guaranteed: {}, limit: {} },
+    ]);
+  }
+
+  below(limit: number): number {
+    return Math.floor(this.random.next() * limit);
+  }
+
+  step(): void {
+    const { allocator } = this.cell;
+    const [node, framework] = [`n${this.below(8)}`, `f${this.below(6)}`];
+    const offer = [...this.out][this.below(this.out.size)];
+    const role = roles[this.below(roles.length)]!;
+    const acts = [
+      () => this.#setNode(node, this.below(9)),
+      () => this.#setNode(node, this.below(9)),
+      () => allocator.setFramework(framework, { roles: [role, '*'] }),
+      () => allocator.setUsed(framework, role, amountsOf(`${this.below(3)}/${this.below(512)}`)),
+      () => offer && this.#answer(offer),
+      () => offer && this.#answer(offer),
+      () => allocator.suppress(framework, [role]),
+      () => allocator.revive(framework),
+      () => this.below(5) === 0 && allocator.removeFramework(framework),
+      () => this.below(5) === 0 && this.#removeNode(node),
+    ];
+    acts[this.below(acts.length)]!();
+    this.cell.wait(this.below(1000));
+    for (const gone of allocator.takeVoid()) this.out.delete(gone);
+    for (const made of allocator.allocate()) this.out.add(made);
+  }
+
+  #setNode(node: string, cpus: number): void {
+    this.free.set(node, cpus * 1000);
+    const free = amountsOf(`${cpus}/${cpus * 512}`);
+    const ports = [{ begin: 31_000, end: 32_000 }];
+    this.cell.allocator.setNode(node, { total: amountsOf('8/4096'), free, ports });
+  }
+
+  #removeNode(node: string): void {
+    this.free.delete(node);
+    this.cell.allocator.removeNode(node);
+  }
+
+  #answer(offer: OfferedRoom): void {
+    this.out.delete(offer);
+    this.cell.allocator.giveBack(offer, { refuseSeconds: this.below(3) });
+  }
+}
+
+describe('whatever happens', () => {
+  it.each(seeds)('no more is offered than is free, and nothing twice (seed %i)', (seed) => {
+    const master = new RandomMaster(seed);
+    const wrong: string[] = [];
+    for (let step = 0; step < 300; step++) {
+      master.step();
+      const offered = new Map<string, number>();
+      const withPorts = new Set<string>();
+      for (const { node, amounts, ports } of master.out) {
+        offered.set(node, (offered.get(node) ?? 0) + (amounts['cpu'] ?? 0));
+        if (ports.length > 0 && withPorts.has(node)) wrong.push(`step ${step}: ports of ${node} twice`);
+        if (ports.length > 0) withPorts.add(node);
+      }
+      for (const [node, cpu] of offered)
+        if (cpu > (master.free.get(node) ?? 0)) wrong.push(`step ${step}: ${cpu} of ${node}`);
+    }
+    expect(wrong).toEqual([]);
+  });
+
+  it.each(seeds)('nobody starves beside frameworks that want nothing (seed %i)', (seed) => {
+    const random = seededRandom(seed);
+    const cell = new MesosCell({ random, offerTimeoutMs: 3000 });
+    for (let at = 0; at < 5; at++) cell.addAgent(`n${at} 4/4096`);
+    const idle = Array.from({ length: 10 }, (_, at) => `idle${at}`);
+    for (const framework of idle) cell.addFramework(`${framework} ${roles[Math.floor(random.next() * 6)]}`);
+    cell.addFramework('hungry batch');
+    // It has more than all others together.
+    cell.allocator.setUsed('hungry', 'batch', amountsOf('10/10240'));
+    let wasAsked = false;
+    for (let second = 0; second < 60 && !wasAsked; second++) {
+      cell.allocator.takeVoid();
+      for (const offer of cell.allocator.allocate()) {
+        wasAsked ||= offer.framework === 'hungry';
+        // Some refuse for a while, some for no time, some do not answer.
+        const way = Number(offer.framework.slice('idle'.length)) % 3;
+        if (way < 2) cell.allocator.giveBack(offer, { refuseSeconds: way * 5 });
+      }
+      cell.wait(1000);
+    }
+    expect(wasAsked).toBe(true);
+  });
+});

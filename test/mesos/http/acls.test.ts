@@ -1,0 +1,53 @@
+import { describe, expect, it } from 'vitest';
+import { parseAcls } from '../../../mesos/http/acls.ts';
+import { MesosCluster } from '../mesos-cluster.ts';
+
+const values = (...names: string[]) => ({ values: names });
+const acls = (...register_frameworks: object[]) => ({ register_frameworks });
+const rule = (principals: object, roles: object) => ({ principals, roles });
+
+describe('ACLs', () => {
+  const onlyFoo = acls(rule(values('foo'), values('analytics')), rule({ type: 'NONE' }, values('analytics')));
+  const onlyAnalytics = acls(rule(values('foo'), values('analytics')), rule(values('foo'), { type: 'NONE' }));
+
+  it.each([
+    ['without rules', {}, 'foo', 'analytics', true],
+    ['without rules, and not permissive', { permissive: false }, 'foo', 'analytics', false],
+    ['where foo alone may, foo', onlyFoo, 'foo', 'analytics', true],
+    ['where foo alone may, another', onlyFoo, 'bar', 'analytics', false],
+    ['where foo alone may, nobody', onlyFoo, undefined, 'analytics', false],
+    ['where foo alone may, another for another role', onlyFoo, 'bar', 'ads', true],
+    ['where foo may nothing else', onlyAnalytics, 'foo', 'ads', false],
+    ['where foo may nothing else, another', onlyAnalytics, 'bar', 'ads', true],
+    ['where anybody may', acls(rule({ type: 'ANY' }, { type: 'ANY' })), 'foo', 'ads', true],
+  ])('%s', (_case, given, principal, role, expected) => {
+    expect(parseAcls(JSON.stringify(given))(principal, role)).toBe(expected);
+  });
+
+  it.each([
+    ['register_frameworks', /--acls: .*JSON/],
+    ['[]', /want an object/],
+    ['{"run_tasks": []}', /run_tasks: is not supported/],
+    ['{"permissive": "no"}', /permissive: want true or false/],
+    ['{"register_frameworks": {}}', /register_frameworks: want a list/],
+    ['{"register_frameworks": [{"principals": "foo"}]}', /register_frameworks\[0\]\.principals: want/],
+    [JSON.stringify(acls(rule({ type: 'ANY' }, values()), { principals: { type: 'ANY' } })), /\[1\]\.roles/],
+  ])('says what is wrong with %s', (text, message) => {
+    expect(() => parseAcls(text)).toThrow(message);
+  });
+
+  it('keep a framework out of a role that its principal may not use', async () => {
+    const mesos = await MesosCluster.start();
+    await mesos.kill(mesos.master);
+    const mayUseRole = parseAcls(JSON.stringify(onlyFoo));
+    await mesos.addMaster(mesos.cluster.client, { mayUseRole });
+    const mine = await mesos.scheduler({ principal: 'foo', role: 'analytics' });
+    expect(mine.id).not.toBe('');
+    const other = await mesos.scheduler({ principal: 'bar', role: 'analytics' });
+    expect(other.events[0]).toMatchObject({
+      type: 'ERROR',
+      error: { message: "Not authorized to use roles 'analytics'" },
+    });
+    await mesos.stop();
+  });
+});

@@ -1,0 +1,97 @@
+import { request as httpRequest } from 'node:http';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { admission } from '../../../mesos/http/access.ts';
+import type { Connection, MesosRequest } from '../../../mesos/http/answer.ts';
+import { listen, type MesosServer } from '../../../mesos/http/server.ts';
+import { eventually } from '../../kit/eventually.ts';
+import { send, testAuthority } from '../../kit/test-authority.ts';
+
+describe('the sockets of a master', () => {
+  let server: MesosServer;
+  let connection: Connection | undefined;
+  let closed = 0;
+  const asked: MesosRequest[] = [];
+  beforeAll(async () => {
+    server = await listen({
+      host: '127.0.0.1',
+      port: 0,
+      admit: admission(undefined),
+      answer: async (request) => {
+        asked.push(request);
+        if (request.path !== '/stream') return { status: 202 };
+        return {
+          status: 200,
+          headers: { 'mesos-stream-id': 's1' },
+          body: {
+            connect: (given) => {
+              connection = given;
+              given.onClose(() => closed++);
+            },
+          },
+        };
+      },
+    });
+  });
+  afterAll(() => server.close());
+
+  const ask = (path: string, headers = {}) =>
+    httpRequest({ host: '127.0.0.1', port: server.port, path, method: 'POST', headers });
+
+  it('hand on requests, and keep out who has no business here', async () => {
+    const statusOf = (headers = {}) =>
+      new Promise((resolve) => {
+        ask('/master/x?y=1', headers)
+          .on('response', (response) => resolve(response.resume().statusCode))
+          .end('body');
+      });
+    expect(await statusOf()).toBe(202);
+    expect(asked.at(-1)).toMatchObject({ method: 'POST', path: '/master/x', body: Buffer.from('body') });
+    expect(await statusOf({ host: 'evil.example' })).toBe(403);
+  });
+
+  it('send the head of a stream at once, and each record as a chunk of its own', async () => {
+    const chunks: string[] = [];
+    const request = ask('/stream');
+    const head = new Promise<unknown>((resolve) => {
+      request.on('response', (response) => {
+        response.on('data', (chunk) => chunks.push(String(chunk))).on('error', () => {});
+        resolve(response.headers['mesos-stream-id']);
+      });
+    });
+    request.end();
+    expect(await head).toBe('s1');
+    for (const record of ['1\na', '1\nb', '1\nc']) connection?.write(Buffer.from(record));
+    await eventually('all came', () => chunks.length === 3);
+    expect(chunks).toEqual(['1\na', '1\nb', '1\nc']);
+    request.destroy();
+    await eventually('the master knows', () => closed === 1);
+  });
+
+  it('have TLS and want to know who it is, where that is asked for', async () => {
+    const { authority, serving } = await testAuthority();
+    const secure = await listen({
+      host: '127.0.0.1',
+      port: 0,
+      tls: { cert: Buffer.from(serving.certPem), key: Buffer.from(serving.keyPem) },
+      admit: admission(new Map([['marathon', 's3cret']])),
+      answer: async ({ principal }) => ({ status: 200, body: `hello ${principal}` }),
+    });
+    const options = { port: secure.port, ca: authority.certPem, path: '/' };
+    const refused = await send(options);
+    expect(refused.resume().statusCode).toBe(401);
+    expect(refused.headers['www-authenticate']).toMatch(/^Basic /);
+    const answer = await send({ ...options, auth: 'marathon:s3cret' });
+    expect(String((await answer.toArray())[0])).toBe('hello marathon');
+    await secure.close();
+  });
+
+  it('say when their port is taken', async () => {
+    const again = listen({
+      host: '127.0.0.1',
+      port: server.port,
+      admit: () => undefined,
+      answer: async () => ({ status: 200 }),
+    });
+    await expect(again).rejects.toThrow(/cannot be listened on/);
+  });
+});
