@@ -88,7 +88,7 @@ const readRows: readonly CommandRow[] = [
     arguments: '[type-or-name...]',
     summary: 'show what was changed of an object, when and by whom',
     examples: '  gantry history job/web',
-    load: async () => (await import('./past/history.ts')).history,
+    load: async () => (await import('./history/history.ts')).history,
   },
   {
     name: 'timeline',
@@ -103,7 +103,7 @@ const readRows: readonly CommandRow[] = [
     ],
     examples:
       '  gantry timeline --from 02:00 --to 02:30\n  gantry timeline job/web --from yesterday\n  gantry timeline node/n2 --warnings',
-    load: async () => (await import('./past/timeline.ts')).timeline,
+    load: async () => (await import('./history/timeline.ts')).timeline,
   },
   {
     name: 'usage',
@@ -117,7 +117,7 @@ const readRows: readonly CommandRow[] = [
       allNamespaces,
     ],
     examples: '  gantry usage --by queue --month -A\n  gantry usage --by day --from 7d -o csv',
-    load: async () => (await import('./past/usage.ts')).usage,
+    load: async () => (await import('./history/usage.ts')).usage,
   },
   {
     name: 'diff',
@@ -230,7 +230,7 @@ const writeRows: readonly CommandRow[] = [
       { flags: '--to-revision <revision>', description: 'the same' },
     ],
     examples: '  gantry undo job/web\n  gantry undo job/web --to v3',
-    load: async () => (await import('./past/history.ts')).undo,
+    load: async () => (await import('./history/history.ts')).undo,
   },
   ...jobRows,
   {

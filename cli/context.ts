@@ -58,7 +58,7 @@ export async function sessionWith(
 ): Promise<Session> {
   const [{ connect }, { Discovery }] = await Promise.all([
     import('../client/http-client.ts'),
-    import('./objects/discovery.ts'),
+    import('../operations/objects/discovery.ts'),
   ]);
   const client = connect(config, {
     userAgent: `gantry/${clientVersion}`,

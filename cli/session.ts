@@ -5,7 +5,7 @@ import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import type { Client } from '../client/client.ts';
 import type { ChannelSocket } from '../client/transport/channel-socket.ts';
 import type { NodeRequest } from '../client/transport/node-request.ts';
-import type { Discovery } from './objects/discovery.ts';
+import type { Discovery } from '../operations/objects/discovery.ts';
 
 export type ClusterAddress = Pick<
   ClusterConfig,

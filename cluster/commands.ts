@@ -32,15 +32,15 @@ export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
 export { join as joinCluster, leave as leaveCluster, server } from './machines/commands.ts';
 export { moveData } from './members/move.ts';
-export { simLive } from './questions/live-trace.ts';
-export { drainTroubles, planLoss } from './questions/loss-plan.ts';
-export { plan } from './questions/manifest-plan.ts';
-export { simPolicies } from './questions/policies.ts';
-export { whyQueued } from './questions/queue-why.ts';
-export { planRebalance, rebalance } from './questions/rebalance.ts';
-export { replayRecording } from './questions/replay.ts';
-export { sim } from './questions/simulate.ts';
-export { why } from './questions/what-if.ts';
+export { simLive } from '../operations/simulate/live-trace.ts';
+export { drainTroubles, planLoss } from '../operations/plan/loss-plan.ts';
+export { plan } from '../operations/plan/manifest-plan.ts';
+export { simPolicies } from '../operations/simulate/policies.ts';
+export { whyQueued } from '../operations/why/queue-why.ts';
+export { planRebalance, rebalance } from '../operations/plan/rebalance.ts';
+export { replayRecording } from '../operations/simulate/replay.ts';
+export { sim } from '../operations/simulate/simulate.ts';
+export { why } from '../operations/why/what-if.ts';
 export { upgrade as upgradeCluster } from './releases/commands.ts';
 
 function homeOf(name: string): ClusterHome {

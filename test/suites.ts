@@ -28,7 +28,7 @@ const slow = [
   'test/cli/process.test.ts',
   'test/cluster/credentials/rotate-ca.test.ts',
   'test/cluster/members/membership.test.ts',
-  'test/cluster/questions/policies.test.ts',
+  'test/operations/simulate/policies.test.ts',
   'test/controllers/certificate-signer/certificate-signer.test.ts',
   'test/controllers/certificate-signer/chains.test.ts',
   'test/controllers/job/properties.test.ts',

@@ -1,6 +1,6 @@
 /** `gantry api-resources` and `api-versions`: what the server serves. */
 import type { CommandFunction } from '../command.ts';
-import type { ApiResource } from '../objects/discovery.ts';
+import type { ApiResource } from '../../operations/objects/discovery.ts';
 import { UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 

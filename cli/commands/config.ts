@@ -30,7 +30,7 @@ export const useContext: CommandFunction<object> = async ({ io, kubeconfigFiles 
   const kubeconfig = await readKubeconfig(kubeconfigFiles);
   if (!kubeconfig.contexts.some(({ name }) => name === wanted)) throw unknownContext(kubeconfig, wanted);
   const { file, text } = await firstReadable(kubeconfigFiles);
-  const { withField } = await import('../manifests/yaml-text.ts');
+  const { withField } = await import('../../operations/apply/yaml-text.ts');
   const draft = `${file}.${process.pid}`;
   await writeFile(draft, withField(text, 'current-context', wanted), { mode: 0o600 });
   await rename(draft, file);

@@ -2,7 +2,7 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import type { CommandFunction } from '../command.ts';
-import { schemaReader } from '../objects/documented-schema.ts';
+import { schemaReader } from '../../operations/objects/documented-schema.ts';
 import { explainField } from '../output/explanation.ts';
 import { UsageError } from '../output/failure.ts';
 import type { OpenApiSchema, SchemaReader } from '../output/openapi-schema.ts';

@@ -6,9 +6,9 @@
 import { names } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { fetchObjects } from '../objects/object-source.ts';
-import { shownType } from '../objects/resource-names.ts';
-import { parseTargets, type Target } from '../objects/target.ts';
+import { fetchObjects } from '../../operations/objects/object-source.ts';
+import { shownType } from '../../operations/objects/resource-names.ts';
+import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
@@ -40,7 +40,7 @@ async function atRevision(
   { clock }: CommandContext,
 ): Promise<GetOptions> {
   if (options.at === undefined) return options;
-  const { pastRevision } = await import('../past/past-revision.ts');
+  const { pastRevision } = await import('../history/past-revision.ts');
   return { ...options, at: await pastRevision(options.at, '--at', { client, clock }) };
 }
 

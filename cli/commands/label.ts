@@ -2,10 +2,10 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { type KeyChanges, splitChanges } from '../objects/key-changes.ts';
-import { type Located, selectedObjects } from '../objects/object-source.ts';
-import { shownName } from '../objects/resource-names.ts';
-import { parseTargets } from '../objects/target.ts';
+import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
+import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
+import { parseTargets } from '../../operations/objects/target.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

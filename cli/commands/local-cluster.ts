@@ -2,7 +2,7 @@
 import type { DownOptions, UpOptions } from '../../cluster/options.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { clusterNameWords, defaultClusterName } from '../local-cluster-name.ts';
-import { readManifests } from '../manifests/manifest-files.ts';
+import { readManifests } from '../../operations/apply/manifest-files.ts';
 import { UsageError } from '../output/failure.ts';
 
 export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _args, options) => {

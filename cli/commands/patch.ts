@@ -6,10 +6,10 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
 import type { CommandFunction } from '../command.ts';
-import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
-import { type Located, namedObjects } from '../objects/object-source.ts';
-import { shownName } from '../objects/resource-names.ts';
-import { isUnchanged } from '../objects/unchanged.ts';
+import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../../operations/apply/dry-run.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
+import { isUnchanged } from '../../operations/objects/unchanged.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { differingLists } from './patch-default.ts';
@@ -89,7 +89,7 @@ async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promis
   if ((text === undefined) === (patchFile === undefined))
     throw new UsageError(`give the patch with -p '{"spec":…}' or --patch-file`);
   const source = text ?? (await (await import('node:fs/promises')).readFile(patchFile ?? '', 'utf8'));
-  const { fromYaml } = await import('../manifests/yaml-text.ts');
+  const { fromYaml } = await import('../../operations/apply/yaml-text.ts');
   let body: unknown;
   try {
     body = fromYaml(source);

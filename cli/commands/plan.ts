@@ -4,8 +4,8 @@
  * request more or less. Changes nothing.
  */
 import type { CommandFunction } from '../command.ts';
-import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
-import { wantedObjects } from '../manifests/manifest-objects.ts';
+import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
+import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import { movesWanted, type RebalanceFlags } from '../nodes/rebalance.ts';
 import { UsageError } from '../output/failure.ts';
 

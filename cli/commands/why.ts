@@ -7,11 +7,11 @@ import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
-import { whyPool } from '../nodes/pool-why.ts';
-import { whyReservation } from '../nodes/reservation-why.ts';
+import { whyPool } from '../../operations/why/pool-why.ts';
+import { whyReservation } from '../../operations/why/reservation-why.ts';
 import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { whyConnection } from '../tasks/connection-why.ts';
+import { whyConnection } from '../../operations/why/connection-why.ts';
 import { isTaskKind, taskNamed } from '../tasks/task-name.ts';
 
 export interface WhyOptions {

@@ -5,7 +5,7 @@ import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { CommandFunction } from '../command.ts';
-import { type Located, namedObjects } from '../objects/object-source.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { automaticSecret, type ExposeOptions, ingressSpec, serviceFor, serviceOf } from './plan-exposure.ts';

@@ -11,7 +11,7 @@ import {
   resourceList,
 } from '../../api/meta/quantity.ts';
 import type { CommandContext } from '../command.ts';
-import { checkName } from '../objects/target.ts';
+import { checkName } from '../../operations/objects/target.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';

@@ -17,14 +17,14 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
 import type { CommandFunction } from '../command.ts';
-import { toYaml } from '../manifests/yaml-text.ts';
-import type { Located } from '../objects/object-source.ts';
-import { shownName } from '../objects/resource-names.ts';
+import { toYaml } from '../../operations/apply/yaml-text.ts';
+import type { Located } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import { history, undo } from '../past/history.ts';
+import { history, undo } from '../history/history.ts';
 import { isJob, rollingNamed } from './rollout.ts';
 
 interface Version {

@@ -2,8 +2,8 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { CommandFunction } from '../command.ts';
-import { type Located, namedObjects } from '../objects/object-source.ts';
-import { shownName } from '../objects/resource-names.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

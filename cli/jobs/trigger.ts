@@ -2,7 +2,7 @@
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { CronJob, Job } from '../../api/kinds/resources.ts';
 import type { CommandFunction } from '../command.ts';
-import { namedObjects } from '../objects/object-source.ts';
+import { namedObjects } from '../../operations/objects/object-source.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 
 export const trigger: CommandFunction = async (context, args) => {

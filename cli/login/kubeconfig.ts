@@ -37,7 +37,7 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
       context.session(),
       import('../../client/access/requested-certificate.ts'),
       import('../../client/access/kubeconfig-file.ts'),
-      import('../manifests/yaml-text.ts'),
+      import('../../operations/apply/yaml-text.ts'),
     ]);
   const approve = ({ name }: { name: string }): Promise<unknown> => {
     const now = timestamp(clock.now());
@@ -77,7 +77,7 @@ async function printAddress({ io, session }: CommandContext, groups: readonly st
   const [{ cluster, namespace }, { kubeconfigOf }, { toYaml }] = await Promise.all([
     session(),
     import('../../client/access/kubeconfig-file.ts'),
-    import('../manifests/yaml-text.ts'),
+    import('../../operations/apply/yaml-text.ts'),
   ]);
   io.out(toYaml(kubeconfigOf(new URL(cluster.server).hostname, { ...cluster, namespace })));
   return 0;

@@ -1,5 +1,5 @@
 /** The text of `explain`: kind, field, description and the fields below, in kubectl's layout. */
-import type { ApiResource } from '../objects/discovery.ts';
+import type { ApiResource } from '../../operations/objects/discovery.ts';
 import type { OpenApiSchema, SchemaField, SchemaReader } from './openapi-schema.ts';
 
 const width = 80;

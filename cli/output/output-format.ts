@@ -1,8 +1,8 @@
 /** `-o`: which form a command's objects are printed in, and the printing of all forms but the table. */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
-import { sorted } from '../manifests/canonical-json.ts';
-import type { Fetched } from '../objects/object-source.ts';
-import { fullName } from '../objects/resource-names.ts';
+import { sorted } from '../../operations/apply/canonical-json.ts';
+import type { Fetched } from '../../operations/objects/object-source.ts';
+import { fullName } from '../../operations/objects/resource-names.ts';
 import { UsageError } from './failure.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 
@@ -47,7 +47,7 @@ export async function printObjects(
       io.out(`${JSON.stringify(sorted(value), null, 4)}\n`);
       return;
     case 'yaml': {
-      const { toYaml } = await import('../manifests/yaml-text.ts');
+      const { toYaml } = await import('../../operations/apply/yaml-text.ts');
       io.out(printable(toYaml(value), io));
       return;
     }

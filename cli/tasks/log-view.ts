@@ -37,7 +37,7 @@ async function whenStarted({ context, session, oneOfMany }: LogView, source: Log
   const why = whyNotRunning(status);
   if (!oneOfMany)
     context.io.err(`waiting for ${metadata.name} to start (${status.phase}${why ? `: ${why}` : ''})\n`);
-  const { waitForObject } = await import('../objects/object-wait.ts');
+  const { waitForObject } = await import('../../operations/objects/object-wait.ts');
   const started = (task: Task | undefined): boolean => {
     if (task === undefined) throw new ApiError('NotFound', `task ${metadata.name} is gone`);
     return hasStarted({ ...source, task });

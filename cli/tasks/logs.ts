@@ -8,7 +8,7 @@ import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { checkName } from '../objects/target.ts';
+import { checkName } from '../../operations/objects/target.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { exitCodes, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
@@ -223,7 +223,7 @@ async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter):
 }
 
 async function whenJobEnds({ context, session }: LogCall, name: string, signal: AbortSignal): Promise<void> {
-  const { waitForObject } = await import('../objects/object-wait.ts');
+  const { waitForObject } = await import('../../operations/objects/object-wait.ts');
   const key = { namespace: session.namespace, name };
   const ended = (job: Job | undefined): boolean => job === undefined || isFinished(job);
   const options = { clock: context.clock, signal, timeoutMs: Infinity, waitingFor: `job ${name} to end` };

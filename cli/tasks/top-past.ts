@@ -3,10 +3,10 @@ import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kind
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { checkName } from '../objects/target.ts';
+import { checkName } from '../../operations/objects/target.ts';
 import { exitCodes, UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import { parseMoment } from '../past/moment.ts';
+import { parseMoment } from '../history/moment.ts';
 
 export interface TopOptions {
   selector?: string;

@@ -15,7 +15,7 @@ import {
 } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { checkName } from '../objects/target.ts';
+import { checkName } from '../../operations/objects/target.ts';
 import { UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';

@@ -14,7 +14,7 @@ import { scale } from '../../cli/jobs/scale.ts';
 import { cordon, uncordon } from '../../cli/nodes/cordon.ts';
 import { drain } from '../../cli/nodes/drain.ts';
 import { exitCodes, failureText } from '../../cli/output/failure.ts';
-import { undo } from '../../cli/past/history.ts';
+import { undo } from '../../cli/history/history.ts';
 
 interface Action {
   kind: Pick<KindNames, 'group' | 'plural'>;

@@ -1,7 +1,7 @@
 /** What happened in the last day, as data for the dashboard. */
 import { type Happening, isNotable, type JournalEntry } from '../../api/kinds/journal-entry.ts';
-import { journalOf } from '../../cli/past/journal.ts';
-import { changesOf, selectionOf, wordsOf } from '../../cli/past/timeline.ts';
+import { journalOf } from '../../cli/history/journal.ts';
+import { changesOf, selectionOf, wordsOf } from '../../cli/history/timeline.ts';
 import type { Session } from '../../cli/session.ts';
 
 const mostHappenings = 1000;

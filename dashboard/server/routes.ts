@@ -32,8 +32,8 @@ import {
   queryOf,
 } from '../../client/transport/http-server.ts';
 import type { About, Viewer } from '../../cluster/options.ts';
-import { whyQueued } from '../../cluster/questions/queue-why.ts';
-import { why } from '../../cluster/questions/what-if.ts';
+import { whyQueued } from '../../operations/why/queue-why.ts';
+import { why } from '../../operations/why/what-if.ts';
 import { type Door, keyOf } from './door.ts';
 import { mostActionBytes, readAction } from './read-action.ts';
 import { SharedAnswers } from './shared-answers.ts';

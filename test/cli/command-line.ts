@@ -2,7 +2,7 @@
 
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
-import { Discovery } from '../../cli/objects/discovery.ts';
+import { Discovery } from '../../operations/objects/discovery.ts';
 import { runProgram } from '../../cli/program.ts';
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { Client } from '../../client/client.ts';
@@ -116,9 +116,9 @@ async function loadEverything(): Promise<void> {
     ...commandTable.map((row) => row.load()),
     import('../../cluster/commands.ts'),
     import('../../cli/commands/get-watch.ts'),
-    import('../../cli/objects/object-wait.ts'),
-    import('../../cli/manifests/manifest.ts'),
-    import('../../cli/manifests/yaml-text.ts'),
+    import('../../operations/objects/object-wait.ts'),
+    import('../../operations/apply/manifest.ts'),
+    import('../../operations/apply/yaml-text.ts'),
     import('../../cli/output/jsonpath.ts'),
     import('../../cli/output/custom-columns.ts'),
   ]);

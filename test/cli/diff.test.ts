@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { ConfigMap, Job, Lease, Namespace } from '../../api/kinds/resources.ts';
-import { pastRevision } from '../../cli/past/past-revision.ts';
+import { pastRevision } from '../../cli/history/past-revision.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;

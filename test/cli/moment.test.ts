@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseMoment } from '../../cli/past/moment.ts';
+import { parseMoment } from '../../cli/history/moment.ts';
 
 /** A Thursday, in the time of this machine. */
 const now = new Date(2026, 11, 24, 15, 30, 0).getTime();

@@ -1,0 +1,58 @@
+/** The types of a kind's fields: from the server's documentation, or from a definition among the manifests. */
+import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import type { ApiResource } from '../objects/discovery.ts';
+import { schemaReader } from '../objects/documented-schema.ts';
+import { type OpenApiSchema, SchemaReader } from '../../cli/output/openapi-schema.ts';
+import type { Manifest } from './manifest.ts';
+import type { FieldType } from './meant-texts.ts';
+
+/** Asks for each API version once. */
+export class DocumentedTypes {
+  readonly #client: Client;
+  readonly #manifests: readonly Manifest[];
+  readonly #readers = new Map<string, Promise<SchemaReader>>();
+
+  constructor(client: Client, manifests: readonly Manifest[]) {
+    this.#client = client;
+    this.#manifests = manifests;
+  }
+
+  /** Undefined for a kind that nobody documents. */
+  async of(resource: ApiResource): Promise<FieldType | undefined> {
+    const defined = this.#definedSchema(resource);
+    if (defined) return typeOf(new SchemaReader({}), defined);
+    const { apiVersion } = resource;
+    const known = this.#readers.get(apiVersion) ?? schemaReader(this.#client, resource);
+    this.#readers.set(apiVersion, known);
+    try {
+      const reader = await known;
+      const schema = reader.kindSchema(resource);
+      return schema && typeOf(reader, schema);
+    } catch (error) {
+      if (hasReason(error, 'NotFound')) return undefined;
+      throw error;
+    }
+  }
+
+  #definedSchema({ group, kind, version }: ApiResource): OpenApiSchema | undefined {
+    for (const { object } of this.#manifests) {
+      if (object.kind !== 'CustomResourceDefinition') continue;
+      const { spec } = object as unknown as Partial<CustomResourceDefinition>;
+      if (spec?.group !== group || spec.names?.kind !== kind || !Array.isArray(spec.versions)) continue;
+      return spec.versions.find(({ name }) => name === version)?.schema?.openAPIV3Schema as OpenApiSchema;
+    }
+    return undefined;
+  }
+}
+
+function typeOf(reader: SchemaReader, schema: OpenApiSchema): FieldType {
+  return {
+    isText: reader.resolved(schema).type === 'string',
+    of(name) {
+      const member = reader.member(schema, name);
+      return member && typeOf(reader, member);
+    },
+  };
+}

@@ -1,0 +1,70 @@
+/** What people changed between two versions of an object, field by field. Pure. */
+import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { withSettingsApart } from '../../cli/jobs/job-settings.ts';
+import { canonicalJson, isMap, type Json } from '../apply/canonical-json.ts';
+import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
+import { secretSizes } from '../../cli/output/secret-sizes.ts';
+
+export interface Change {
+  path: string;
+  /** Undefined: there was none. */
+  before: unknown;
+  after: unknown;
+}
+
+/** One for each field that differs; the status and what the server keeps are left out. Of Secrets, sizes stand for values. */
+export function changesBetween(before: AnyObject, after: AnyObject): Change[] {
+  const changes = differences(contentOf(before), contentOf(after), '');
+  return after.kind === 'Secret' ? changes.map(withoutSecrets) : changes;
+}
+
+function contentOf({ status: _status, metadata, ...rest }: AnyObject): Json {
+  const { labels = {}, annotations: all = {} } = metadata;
+  const { [lastAppliedAnnotation]: _applied, [followedAnnotation]: _followed, ...annotations } = all;
+  return { ...withSettingsApart(rest), metadata: { labels, annotations } } as Json;
+}
+
+function differences(before: unknown, after: unknown, path: string): Change[] {
+  if (canonicalJson(before) === canonicalJson(after)) return [];
+  if (isMap(before) && isMap(after)) {
+    const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
+    return [...keys].flatMap((key) =>
+      differences(before[key], after[key], path === '' ? key : `${path}.${key}`),
+    );
+  }
+  if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
+    return before.flatMap((item, index) => differences(item, after[index], `${path}[${index}]`));
+  return [{ path, before, after }];
+}
+
+function withoutSecrets({ path, before, after }: Change): Change {
+  if (path !== 'data' && !path.startsWith('data.')) return { path, before, after };
+  return { path, before: secretSizes(before), after: secretSizes(after) };
+}
+
+/** What is shown of the part that long values have in common. */
+const commonLength = 10;
+
+/** `spec.replicas: 3 → 5`, on one line. Of longer values, so many characters from where they begin to differ. */
+export function changeLine({ path, before, after }: Change, longest = 40): string {
+  const texts = [textOf(before), textOf(after)] as const;
+  const isLong = texts.some((text) => text.length > longest);
+  const from = isLong ? Math.max(0, commonStart(...texts) - commonLength) : 0;
+  const shown = texts.map(
+    (text) =>
+      `${from > 0 ? '…' : ''}${text.slice(from, from + longest)}${text.length > from + longest ? '…' : ''}`,
+  );
+  return `${path}: ${shown.join(' → ')}`;
+}
+
+function textOf(value: unknown): string {
+  if (value === undefined) return 'none';
+  return typeof value === 'string' ? value.replaceAll('\n', '\\n') : canonicalJson(value);
+}
+
+function commonStart(left: string, right: string): number {
+  let length = 0;
+  while (length < left.length && left[length] === right[length]) length++;
+  return length;
+}

@@ -1,0 +1,59 @@
+/**
+ * The objects a command line names: `jobs,tasks`, `job web api`, `job/web task/web-0-0`. What is parsed
+ * here goes into request paths, so names are checked first.
+ *
+ * This room: which objects the words of a command line mean, now and in the past.
+ */
+import { ApiError } from '../../api/meta/api-error.ts';
+import { UsageError } from '../../cli/output/failure.ts';
+import type { ApiResource, Discovery } from './discovery.ts';
+
+/** One resource, and the objects of it that are meant; no names means all of them. */
+export interface Target {
+  resource: ApiResource;
+  names: string[];
+}
+
+/** Throws UsageError on a mix of forms, ApiError on unknown types and impossible names. */
+export async function parseTargets(args: readonly string[], discovery: Discovery): Promise<Target[]> {
+  const [first, ...rest] = args;
+  if (first === undefined) throw new UsageError('say which resources: a type (jobs), TYPE NAME or TYPE/NAME');
+  if (args.every((arg) => arg.includes('/'))) return pairs(args, discovery);
+  if (first.includes('/'))
+    throw new UsageError('name objects as TYPE NAME… or as TYPE/NAME…, not both in one command');
+  for (const name of rest) checkName(name);
+  const types = first.split(',').filter((word) => word !== '');
+  const resources = (await Promise.all(types.map((word) => discovery.named(word)))).flat();
+  return [...new Set(resources)].map((resource) => ({ resource, names: rest }));
+}
+
+async function pairs(args: readonly string[], discovery: Discovery): Promise<Target[]> {
+  const targets: Target[] = [];
+  for (const arg of args) {
+    const slash = arg.indexOf('/');
+    const name = arg.slice(slash + 1);
+    checkName(name);
+    const resource = await discovery.one(arg.slice(0, slash));
+    const last = targets.at(-1);
+    if (last?.resource === resource) last.names.push(name);
+    else targets.push({ resource, names: [name] });
+  }
+  return targets;
+}
+
+/** A name becomes one segment of a path: nothing in it may end the segment or climb. */
+export function checkName(name: string): void {
+  const problem =
+    name === ''
+      ? 'is empty'
+      : name === '.' || name === '..'
+        ? `may not be '${name}'`
+        : forbiddenCharacter(name);
+  if (problem) throw new ApiError('BadRequest', `the name ${JSON.stringify(name)} ${problem}`);
+}
+
+function forbiddenCharacter(name: string): string | undefined {
+  const found = /[/%\s?#\\]|[^\x20-\x7e]/u.exec(name)?.[0];
+  if (found === undefined) return undefined;
+  return `may not contain ${JSON.stringify(found)}: want lower case letters, digits, - or .`;
+}

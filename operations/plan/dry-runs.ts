@@ -1,0 +1,95 @@
+/**
+ * What the API server would store, by dry runs: filled in and checked, and nothing kept. Namespaces and priority
+ * classes that come with the manifest are not there for the server yet: what needs them is tried without, and gets them back.
+ */
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resources.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import { type Applied, applyTogether } from '../apply/apply-objects.ts';
+import { placedError, type WantedObject } from '../apply/manifest-objects.ts';
+import type { Client, Draft } from '../../client/client.ts';
+import type { LiveCell } from '../live-cell.ts';
+
+type Json = Record<string, unknown>;
+
+/** As `gantry apply` asks: a misspelt field is refused. */
+const parameters = { dryRun: true, fieldValidation: 'Strict' } as const;
+
+export class DryRuns {
+  readonly #client: Client;
+  readonly #namespaces: ReadonlySet<string>;
+  /** Values by name. */
+  readonly #classes: ReadonlyMap<string, unknown>;
+
+  constructor(client: Client, wanted: readonly WantedObject[], live: LiveCell) {
+    const broughtAlong = (resource: Resource<KubeObject>, known: readonly KubeObject[]): AnyObject[] =>
+      wanted
+        .map(({ object }) => object)
+        .filter(
+          ({ kind, metadata }) =>
+            kind === resource.kind && !known.some((one) => one.metadata.name === metadata.name),
+        );
+    this.#client = client;
+    this.#namespaces = new Set(broughtAlong(Namespace, live.namespaces).map(({ metadata }) => metadata.name));
+    this.#classes = new Map(
+      broughtAlong(PriorityClass, live.priorityClasses).map(({ metadata, value }) => [metadata.name, value]),
+    );
+  }
+
+  /** As `gantry apply` would do it. */
+  async apply(wanted: WantedObject): Promise<Applied> {
+    const { resource, object } = wanted;
+    try {
+      if (this.#namespaces.has(object.metadata.namespace ?? ''))
+        return { verb: 'created', object: (await this.create(resource, object)) as AnyObject };
+      const settings = { parameters, pretend: false };
+      const [applied] = await applyTogether(
+        this.#client,
+        [{ ...wanted, object: this.#without(object) }],
+        settings,
+      );
+      this.#putBack(applied!.object, object);
+      return applied!;
+    } catch (error) {
+      throw placedError(error, wanted);
+    }
+  }
+
+  async create<T extends KubeObject>(resource: Resource<T>, draft: Draft<T>): Promise<T> {
+    const { metadata } = draft;
+    const isNowhere = this.#namespaces.has(metadata.namespace ?? '');
+    const { name: _name, ...nameless } = metadata;
+    const elsewhere = { ...nameless, namespace: defaultNamespace, generateName: 'plan-' };
+    const asked = this.#without({ ...draft, metadata: isNowhere ? elsewhere : metadata });
+    const stored = await this.#client.create(resource, asked, parameters);
+    this.#putBack(stored, draft);
+    const own = {
+      name: metadata.name ?? stored.metadata.name,
+      namespace: metadata.namespace ?? defaultNamespace,
+    };
+    return isNowhere ? { ...stored, metadata: { ...stored.metadata, ...own } } : stored;
+  }
+
+  /** A copy without the classes nobody has yet. */
+  #without<T>(object: T): T {
+    const isNew = (key: string, value: unknown): boolean =>
+      key === 'priorityClassName' && this.#classes.has(value as string);
+    return JSON.parse(JSON.stringify(object), (key, value) => (isNew(key, value) ? undefined : value));
+  }
+
+  /** The classes, and in tasks and Pods what they are worth. */
+  #putBack(stored: object, asked: object, path = ''): void {
+    const target = stored as Json;
+    for (const [key, value] of Object.entries(asked)) {
+      if (key === 'priorityClassName' && this.#classes.has(value)) {
+        target[key] = value;
+        if (path === '.spec' && 'containers' in asked) target['priority'] = this.#classes.get(value);
+      } else if (isObject(value) && isObject(target[key]))
+        this.#putBack(target[key], value, `${path}.${key}`);
+    }
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}

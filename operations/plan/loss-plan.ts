@@ -1,0 +1,183 @@
+/**
+ * `gantry plan drain` and `gantry plan lose`: where the tasks of nodes would go if these were drained, or gone.
+ * Their tasks are taken as made anew, and decided by the scheduler's code on a copy of the cell without them.
+ */
+
+import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
+import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+import { disruptionBudget } from '../../api/kinds/jobs/job-state.ts';
+import type { Node, Task } from '../../api/kinds/resources.ts';
+import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import type { Client } from '../../client/client.ts';
+import type { Profile } from '../../scheduler/core/profile.ts';
+import { unbound } from '../../scheduler/placed-task.ts';
+import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
+import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
+import { ifReadable, type LiveCell, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
+import { exitCodePending } from './manifest-plan.ts';
+import { plannedAsData, planTable, troubles } from './plan-view.ts';
+
+export interface LossOptions extends ProfileFlags {
+  client: Client;
+  /** A drain keeps to disruption budgets; a loss asks nobody. */
+  kind: 'drain' | 'lose';
+  /** Names of nodes, and `label=value` for all nodes that have it. */
+  targets: readonly string[];
+  json: boolean;
+}
+
+/** Gives exit code 2 when a task would find no other place. Throws ApiError NotFound for a node that is not there. */
+export async function planLoss(options: LossOptions, output: Output): Promise<number> {
+  const { client, kind, targets, json } = options;
+  const cell = await readLiveCell(client);
+  const profile = await profileOfScheduler(client, options, output);
+  const gone = new Set(targets.flatMap((target) => nodesOf(cell.nodes, target)));
+  const { lost, ours } = withoutNodes({ ...cell, profile }, gone);
+  const unowned = lost.filter((task) => !isMadeAnew(task)).map(keyOf);
+  const held =
+    kind === 'drain'
+      ? heldBack(
+          cell,
+          lost.filter(({ metadata }) => !metadata.deletionTimestamp),
+        )
+      : [];
+  const gaps = kind === 'drain' ? gapsOf(cell, gone, ours) : [];
+  output.out((json ? asJson : asText)({ gone, ours, unowned, held, gaps }));
+  return ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
+}
+
+export interface DrainTroubles {
+  /** The tasks that could go nowhere else, each with why. */
+  homeless: { task: string; why: string }[];
+  /** Of each service that would be away for a while, a sentence. */
+  gaps: string[];
+}
+
+/** If the node was drained; none for those who may not read the cell. */
+export async function drainTroubles(client: Client, node: string, output: Output): Promise<DrainTroubles> {
+  const cell = await ifReadable(readLiveCell(client), output);
+  if (!cell) return { homeless: [], gaps: [] };
+  const profile = await profileOfScheduler(client, {}, output);
+  const gone = new Set([node]);
+  const { ours } = withoutNodes({ ...cell, profile }, gone);
+  const homeless = ours.flatMap((one) =>
+    one.node === undefined ? [{ task: keyOf(one.task), why: one.explanation.message }] : [],
+  );
+  return { homeless, gaps: gapsOf(cell, gone, ours) };
+}
+
+/** Services that serve only on these nodes and get no stand-ins. Of those that fit nowhere else, worse is said. */
+function gapsOf(
+  { jobs, tasks }: LiveCell,
+  gone: ReadonlySet<string>,
+  ours: readonly PlannedTask[],
+): string[] {
+  const jobOf = ({ metadata, spec }: Task): string => `${metadata.namespace}/${spec.job}`;
+  const serving = tasks.filter((task) => isServing(task) && !task.metadata.deletionTimestamp);
+  const here = new Set(serving.filter(({ spec }) => gone.has(spec.nodeName ?? '')).map(jobOf));
+  const elsewhere = new Set(serving.filter(({ spec }) => !gone.has(spec.nodeName ?? '')).map(jobOf));
+  const moving = new Set(ours.filter(({ node }) => node !== undefined).map(({ task }) => jobOf(task)));
+  return jobs.flatMap((job) => {
+    const key = keyOf(job);
+    if (job.spec.type !== 'Service' || !here.has(key) || elsewhere.has(key) || !moving.has(key)) return [];
+    const why = whyNoStandIn(job);
+    return why === undefined ? [] : [`job ${key} runs nowhere else, and moves without a stand-in: ${why}`];
+  });
+}
+
+/** The tasks of the nodes that would have to go, and what would become of those that are made anew. */
+function withoutNodes(
+  cell: LiveCell & { profile: Profile },
+  gone: ReadonlySet<string>,
+): { lost: Task[]; ours: PlannedTask[] } {
+  const isLost = ({ spec, status }: Task): boolean =>
+    gone.has(spec.nodeName ?? '') && !isTerminal(status.phase);
+  // They are their node's: none of them goes elsewhere, and a drain leaves them.
+  const ofNodes = new Set(cell.jobs.filter(({ spec }) => spec.type === 'PerNode').map(keyOf));
+  const lost = cell.tasks.filter(
+    (task) => isLost(task) && !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`),
+  );
+  const moving = lost.filter((task) => isMadeAnew(task) && !task.metadata.deletionTimestamp);
+  const left = cell.tasks.filter((task) => !isLost(task));
+  const nodes = cell.nodes.filter(({ metadata }) => !gone.has(metadata.name));
+  const copies = new Set(moving.map(madeAnew));
+  const planned = planTasks({ ...cell, nodes, tasks: left }, [...waitingTasks(left), ...copies]);
+  return { lost, ours: planned.filter(({ task }) => copies.has(task)) };
+}
+
+function nodesOf(nodes: readonly Node[], target: string): string[] {
+  const [label = '', value] = target.split('=');
+  const found = nodes
+    .map(({ metadata }) => metadata)
+    .filter(({ name, labels }) => (value === undefined ? name === target : labels?.[label] === value))
+    .map(({ name }) => name);
+  if (found.length > 0) return found;
+  throw new ApiError(
+    'NotFound',
+    value === undefined ? `nodes "${target}" not found` : `no node has ${target}`,
+  );
+}
+
+/** By its job, its reservation or another controller. */
+function isMadeAnew(task: Task): boolean {
+  return task.spec.job !== undefined || controllerOf(task) !== undefined;
+}
+
+/** As its job would make it again. */
+function madeAnew(task: Task): Task {
+  return { ...unbound(task), metadata: { ...task.metadata, uid: `plan/${task.metadata.uid}` } };
+}
+
+/** What disruption budgets make of a drain: those that can spare fewer tasks at once than it would end. */
+function heldBack({ jobs, podBudgets }: LiveCell, ending: readonly Task[]): string[] {
+  const ofJobs = jobs.flatMap((job) => {
+    const budget = disruptionBudget(job);
+    const { name, namespace } = job.metadata;
+    const isOurs = ({ metadata, spec }: Task): boolean =>
+      spec.job === name && metadata.namespace === namespace;
+    return budget ? [{ name: `job/${name}`, allowed: budget.maxUnavailable, isOurs }] : [];
+  });
+  const selecting = podBudgets.map((budget) => ({
+    name: `poddisruptionbudget/${budget.metadata.name}`,
+    allowed: budget.status.disruptionsAllowed,
+    isOurs: ({ metadata }: Task): boolean =>
+      metadata.namespace === budget.metadata.namespace && coversLabels(budget, metadata.labels),
+  }));
+  return [...ofJobs, ...selecting].flatMap(({ name, allowed, isOurs }) => {
+    const count = ending.filter(isOurs).length;
+    if (count <= allowed) return [];
+    const pace = allowed === 0 ? 'none may go now' : `${allowed} may go at a time`;
+    return [`${name} has ${count} ${count === 1 ? 'task' : 'tasks'} there, and ${pace}`];
+  });
+}
+
+interface Findings {
+  gone: ReadonlySet<string>;
+  ours: readonly PlannedTask[];
+  /** Tasks that no job makes again. */
+  unowned: readonly string[];
+  held: readonly string[];
+  gaps: readonly string[];
+}
+
+function asText({ gone, ours, unowned, held, gaps }: Findings): string {
+  const placed = ours.filter(({ node }) => node !== undefined).length;
+  const nodes = gone.size === 1 ? `node ${[...gone].join()}` : `${gone.size} nodes`;
+  const summary = [
+    `without ${nodes}: ${placed} of ${ours.length} tasks would go elsewhere`,
+    ...troubles(ours),
+  ];
+  const notes = [
+    ...held,
+    ...gaps,
+    ...unowned.map((key) => `task ${key} has no job: nobody would make it again`),
+  ];
+  return `${planTable(ours)}${summary.join(', ')}\n${notes.map((note) => `${note}\n`).join('')}`;
+}
+
+function asJson({ gone, ours, unowned, held, gaps }: Findings): string {
+  return `${JSON.stringify({ nodes: [...gone], tasks: plannedAsData(ours), unowned, held, gaps }, null, 4)}\n`;
+}

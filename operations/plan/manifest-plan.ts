@@ -1,0 +1,266 @@
+/**
+ * `gantry plan`: what a manifest's tasks would become. The API server fills in and checks its objects (dry runs:
+ * nothing is stored), the scheduler's core places the tasks on a fork of the cell as it would then be.
+ *
+ * Of a cron job one run is planned, of a workflow the steps that wait for no other, of Kubernetes' workloads the jobs that
+ * would keep them. A user who may not read the whole cluster gets the validation and the number of tasks, without placement.
+ */
+import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
+import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
+import { names } from '../../api/kinds/names.ts';
+import { podView } from '../../api/kinds/pods/pod-view.ts';
+import {
+  BatchJob,
+  CronJob,
+  DaemonSet,
+  Deployment,
+  Job,
+  Namespace,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  PodDisruptionBudget,
+  PriorityClass,
+  Queue,
+  ReplicaSet,
+  ReplicationController,
+  type Resource,
+  resource,
+  StatefulSet,
+  StorageClass,
+  Task,
+  Workflow,
+} from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import type { Applied } from '../apply/apply-objects.ts';
+import type { WantedObject } from '../apply/manifest-objects.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import type { Client } from '../../client/client.ts';
+import { jobNameAt } from '../../controllers/cron-job/decide.ts';
+import { jobNameOf } from '../../controllers/workflow/decide.ts';
+import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
+import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
+import { DryRuns } from './dry-runs.ts';
+import {
+  type LiveCell,
+  profileOfScheduler,
+  readLiveCell,
+  readNamespaces,
+  waitingTasks,
+} from '../live-cell.ts';
+import { plannedAsData, planTable, troubles } from './plan-view.ts';
+import { claimsToCome } from './planned-claims.ts';
+import {
+  afterQueues,
+  changesOfJobs,
+  changesWithoutCluster,
+  replaced,
+  type TaskChange,
+} from './planned-jobs.ts';
+import { jobsOfWorkloads } from './workload-jobs.ts';
+
+export interface PlanOptions extends ProfileFlags {
+  client: Client;
+  wanted: readonly WantedObject[];
+  json: boolean;
+}
+
+export const exitCodePending = 2;
+
+const Pod = resource<KubeObject>(names.Pod);
+
+/** Kinds that decide where tasks go, and those that make tasks. */
+const plannedKinds: readonly Resource<KubeObject>[] = [
+  Namespace,
+  PriorityClass,
+  StorageClass,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  PodDisruptionBudget,
+  Queue,
+  Task,
+  Pod,
+  Job,
+  CronJob,
+  Workflow,
+];
+
+const workloadKinds: readonly Resource<KubeObject>[] = [
+  Deployment,
+  ReplicaSet,
+  ReplicationController,
+  StatefulSet,
+  DaemonSet,
+  BatchJob,
+];
+
+/** Gives exit code 2 when a task of the manifest would stay pending, or wait in its queue. */
+export async function plan(options: PlanOptions, output: Output): Promise<number> {
+  const { client, wanted, json } = options;
+  const whole = await readLiveCell(client).catch((error: unknown) => {
+    if (hasReason(error, 'Forbidden')) return undefined;
+    throw error;
+  });
+  const namespaces = new Set(wanted.flatMap(({ object }) => object.metadata.namespace ?? []));
+  const live = whole ?? (await readNamespaces(client, [...namespaces]));
+  const dryRuns = new DryRuns(client, wanted, live);
+  const manifest = new Planned();
+  for (const one of wanted)
+    if ([...plannedKinds, ...workloadKinds].some(isKindOf(one.object)))
+      manifest.add(await dryRuns.apply(one));
+  const jobs = [
+    ...manifest.of(Job),
+    ...(await jobsToCome(dryRuns, manifest, live)),
+    ...(await jobsOfWorkloads(
+      dryRuns,
+      workloadKinds.flatMap((kind) => manifest.of(kind)),
+      live,
+    )),
+  ];
+  if (!whole) {
+    const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
+    return printWithoutPlacement([...manifest.singleTasks(), ...ofJobs], { json, output });
+  }
+  const changes = [
+    ...(await afterQueues(client, manifest.singleTasks())),
+    ...(await changesOfJobs(client, dryRuns, { ...live, jobs, queues: manifest.of(Queue) })),
+  ];
+  const created = changes.flatMap((change) => change.created);
+  const ended = new Set(changes.flatMap((change) => change.ended));
+  const left = live.tasks.filter((task) => !ended.has(task));
+  const schedulerName = created[0]?.spec.schedulerName;
+  const profile = await profileOfScheduler(client, { ...options, schedulerName }, output);
+  const cell = withPlanned(live, manifest);
+  const claims = await claimsToCome(dryRuns, jobs, { tasks: created, claims: cell.claims.claims });
+  cell.claims.claims.push(...claims);
+  const planned = planTasks({ ...cell, tasks: left, profile }, [...waitingTasks(left), ...created]);
+  const isNew = new Set(created);
+  const ours = planned.filter(({ task }) => isNew.has(task));
+  const sumOf = (count: (change: TaskChange) => number): number =>
+    changes.reduce((sum, change) => sum + count(change), 0);
+  const others = {
+    kept: sumOf(({ kept }) => kept),
+    queued: sumOf(({ queued }) => queued),
+    ended: ended.size,
+  };
+  output.out(json ? asJson(ours, others) : planText(ours, others));
+  return others.queued > 0 || ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
+}
+
+function printWithoutPlacement(
+  changes: readonly TaskChange[],
+  { json, output }: { json: boolean; output: Output },
+): number {
+  output.err(
+    'warning: placement, queue limits and PerNode jobs were not planned: that needs permission to list nodes and the tasks of all namespaces\n',
+  );
+  const created = changes.flatMap((change) => change.created);
+  const kept = changes.reduce((sum, change) => sum + change.kept, 0);
+  const ended = changes.flatMap((change) => change.ended).length;
+  const tasks = created.map((task) => ({ task: keyOf(task) }));
+  output.out(
+    json
+      ? `${JSON.stringify({ placementPlanned: false, tasks, kept, ended }, null, 4)}\n`
+      : `the manifest is valid; tasks: ${created.length} would be created, ${kept} stay as they are, ${ended} would end\n`,
+  );
+  return 0;
+}
+
+function isKindOf({ kind, apiVersion }: KubeObject): (resource: Resource<KubeObject>) => boolean {
+  return (resource) => resource.kind === kind && resource.apiVersion === apiVersion;
+}
+
+/** The manifest's objects as they would be stored. */
+class Planned {
+  readonly #applied: Applied[] = [];
+
+  add(applied: Applied): void {
+    this.#applied.push(applied);
+  }
+
+  of<T extends KubeObject>(resource: Resource<T>): T[] {
+    return this.#applied
+      .map(({ object }) => object as KubeObject as T)
+      .filter((object) => isKindOf(object)(resource));
+  }
+
+  /** Of tasks and Pods that no job makes. */
+  singleTasks(): TaskChange[] {
+    return this.#applied.flatMap(({ before, object }) => {
+      const isPod = isKindOf(object)(Pod);
+      if (!isPod && !isKindOf(object)(Task)) return [];
+      const task = (isPod ? podView.store(object) : object) as unknown as Task;
+      const isNew = before === undefined;
+      const kept = isNew || isTerminal(task.status.phase) ? 0 : 1;
+      return { created: isNew ? [withOwnUid(task)] : [], ended: [], kept, queued: 0 };
+    });
+  }
+}
+
+function withOwnUid(task: Task): Task {
+  return { ...task, metadata: { ...task.metadata, uid: `plan/${keyOf(task)}` } };
+}
+
+/** Of those that are there already, nothing comes. */
+async function jobsToCome(dryRuns: DryRuns, manifest: Planned, live: LiveCell): Promise<Job[]> {
+  const there = new Set(live.jobs.map(keyOf));
+  const now = systemClock.now();
+  const runs = manifest.of(CronJob).map((cronJob) => {
+    const { metadata, spec } = cronJobDraft(cronJob, now);
+    return {
+      metadata: {
+        ...metadata,
+        name: jobNameAt(cronJob, nextTime({ ...cronJob.spec, sinceMs: now }, now) ?? now),
+      },
+      spec,
+    };
+  });
+  const steps = manifest.of(Workflow).flatMap((workflow) =>
+    workflow.spec.steps
+      .filter(({ after = [] }) => after.length === 0)
+      .map((step) => ({
+        metadata: { namespace: workflow.metadata.namespace, name: jobNameOf(workflow, step) },
+        spec: step.job,
+      })),
+  );
+  const jobs: Job[] = [];
+  for (const draft of [...runs, ...steps])
+    if (!there.has(keyOf(draft))) jobs.push(await dryRuns.create(Job, draft));
+  return jobs;
+}
+
+function withPlanned(live: LiveCell, manifest: Planned) {
+  const { claims, volumes, classes } = live.claims;
+  return {
+    ...live,
+    namespaces: replaced(live.namespaces, manifest.of(Namespace)),
+    jobs: replaced(live.jobs, manifest.of(Job)),
+    podBudgets: replaced(live.podBudgets, manifest.of(PodDisruptionBudget)),
+    claims: {
+      claims: replaced(claims, manifest.of(PersistentVolumeClaim)),
+      volumes: replaced(volumes, manifest.of(PersistentVolume)),
+      classes: replaced(classes, manifest.of(StorageClass)),
+    },
+    priorityClasses: replaced(live.priorityClasses, manifest.of(PriorityClass)),
+  };
+}
+
+type Others = Pick<TaskChange, 'kept' | 'queued'> & { ended: number };
+
+function planText(planned: readonly PlannedTask[], { kept, queued, ended }: Others): string {
+  const placed = planned.filter(({ node }) => node !== undefined).length;
+  const summary = [
+    planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
+    ...troubles(planned),
+    ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
+    ...(kept > 0 ? [`${kept} stay as they are`] : []),
+    ...(ended > 0 ? [`${ended} would end`] : []),
+  ];
+  return `${planTable(planned)}${summary.join(', ')}\n`;
+}
+
+function asJson(planned: readonly PlannedTask[], others: Others): string {
+  return `${JSON.stringify({ tasks: plannedAsData(planned), ...others }, null, 4)}\n`;
+}

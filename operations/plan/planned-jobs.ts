@@ -1,0 +1,181 @@
+/**
+ * The tasks that a change of jobs would make and end. What is planned is the end of the change: tasks of an
+ * older template are gone, the others stay where they are. Of a job in a queue, only what its queue would let in.
+ */
+import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
+import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { tiedTo } from '../../controllers/job/node-fit.ts';
+import { placesOf } from '../../controllers/job/places.ts';
+import { taskName } from '../../controllers/job/plan.ts';
+import { factsOf } from '../../controllers/job/task-facts.ts';
+import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
+import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
+import type { DryRuns } from './dry-runs.ts';
+import { readQueueView } from '../why/queue-view.ts';
+
+/** What applying one object would do to tasks. */
+export interface TaskChange {
+  created: Task[];
+  /** Tasks of an older template, and of indexes that are no longer wanted. */
+  ended: Task[];
+  /** How many stay as they are. */
+  kept: number;
+  /** How many its queue would not let in. */
+  queued: number;
+}
+
+/** As they would be stored. */
+export interface PlannedJobs {
+  jobs: readonly Job[];
+  queues: readonly Queue[];
+  /** Those there are. */
+  tasks: readonly Task[];
+  nodes: readonly Node[];
+}
+
+export async function changesOfJobs(
+  client: Client,
+  dryRuns: DryRuns,
+  { jobs, queues, tasks, nodes }: PlannedJobs,
+): Promise<TaskChange[]> {
+  const admitted = jobs.some(({ spec }) => spec.queue)
+    ? await admittedTasks(client, { jobs, queues })
+    : new Map<string, number>();
+  const changes: TaskChange[] = [];
+  for (const job of jobs) {
+    const most = job.spec.queue ? (admitted.get(keyOf(job)) ?? 0) : Number.POSITIVE_INFINITY;
+    changes.push(await changeOfJob(dryRuns, job, { tasks, nodes, admitted: most }));
+  }
+  return changes;
+}
+
+/** The same for a user who cannot read nodes and queues: queues are assumed to admit every task, and PerNode jobs are left out. */
+export async function changesWithoutCluster(
+  dryRuns: DryRuns,
+  { jobs, tasks }: Pick<PlannedJobs, 'jobs' | 'tasks'>,
+): Promise<TaskChange[]> {
+  const changes: TaskChange[] = [];
+  for (const job of jobs.filter(({ spec }) => spec.type !== 'PerNode'))
+    changes.push(await changeOfJob(dryRuns, job, { tasks, nodes: [], admitted: Number.POSITIVE_INFINITY }));
+  return changes;
+}
+
+/** Of tasks without a job, only those that their queue would release now are created. */
+export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
+  const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));
+  if (waiting.length === 0) return [...changes];
+  const view = await readQueueView(client);
+  const decisions = decideQueues({ ...view, tasks: [...view.tasks, ...waiting] });
+  const released = new Set(decisions.flatMap((decision) => decision.released));
+  return changes.map((change) => {
+    const created = change.created.filter((task) => !waitsForQueue(task) || released.has(task));
+    return { ...change, created: created.map(outsideQueue), queued: change.created.length - created.length };
+  });
+}
+
+/** What queues would let these jobs have, beside those that are there. By key. */
+async function admittedTasks(
+  client: Client,
+  { jobs, queues }: Pick<PlannedJobs, 'jobs' | 'queues'>,
+): Promise<Map<string, number>> {
+  const view = await readQueueView(client);
+  const decisions = settledQueues({
+    ...view,
+    jobs: replaced(
+      view.jobs,
+      jobs.filter(({ spec }) => spec.queue),
+    ),
+    queues: replaced(view.queues, queues),
+  });
+  return new Map(
+    decisions.flatMap(({ admissions }) =>
+      admissions.map(({ job, admission }) => [keyOf(job), admission.tasks]),
+    ),
+  );
+}
+
+/** Those there are, but for those that are planned. */
+export function replaced<T extends KubeObject>(live: readonly T[], planned: readonly T[]): T[] {
+  const isPlanned = new Set(planned.map(keyOf));
+  return [...live.filter((object) => !isPlanned.has(keyOf(object))), ...planned];
+}
+
+async function changeOfJob(
+  dryRuns: DryRuns,
+  job: Job,
+  { tasks, nodes, admitted }: Pick<PlannedJobs, 'tasks' | 'nodes'> & { admitted: number },
+): Promise<TaskChange> {
+  const mine = tasks.filter(
+    ({ metadata }) =>
+      metadata.namespace === job.metadata.namespace && metadata.labels?.[jobNameLabel] === job.metadata.name,
+  );
+  const places = job.spec.suspend ? new Map<number, string>() : placesFor(job, mine, nodes);
+  const wanted = places.size;
+  const hash = templateHash(job);
+  const isCurrent = ({ metadata, status }: Task): boolean =>
+    places.has(indexOf({ metadata })) &&
+    (status.phase === 'Succeeded' ||
+      (!isTerminal(status.phase) && metadata.labels?.[templateHashLabel] === hash));
+  const current = mine.filter(isCurrent);
+  const ended = mine.filter((task) => !isTerminal(task.status.phase) && !isCurrent(task));
+  const done = new Set(current.map(indexOf));
+  const missing = [...places.keys()].filter((index) => !done.has(index));
+  const running = current.filter(({ status }) => !isTerminal(status.phase)).length;
+  const room = (job.spec.type === 'Batch' ? (job.spec.parallelism ?? wanted) : wanted) - running;
+  const needed = missing.slice(0, Math.max(0, room));
+  const indexes = needed.slice(0, Math.max(0, admitted - running));
+  const untied = await tasksOf(dryRuns, job, { indexes, mine });
+  const created = untied.map((task) => {
+    const node = places.get(task.spec.index ?? -1);
+    return node === undefined ? task : { ...task, spec: { ...task.spec, ...tiedTo(node, task.spec) } };
+  });
+  return { created, ended, kept: running, queued: needed.length - indexes.length };
+}
+
+/** The indexes it is to have tasks at; of a job of type PerNode, with their nodes. */
+function placesFor(
+  job: Job,
+  mine: readonly Task[],
+  nodes: readonly Node[],
+): ReadonlyMap<number, string | undefined> {
+  if (job.spec.type === 'PerNode') return placesOf(job, factsOf(job, mine, 0), nodes).nodes;
+  return new Map(Array.from({ length: wantedTasks(job) }, (_, index) => [index, undefined]));
+}
+
+function indexOf({ metadata }: Pick<Task, 'metadata'>): number {
+  return Number(metadata.labels?.[taskIndexLabel]);
+}
+
+/** One is made by the server (dry run), for its defaults and priority; the others differ in index and name. */
+async function tasksOf(
+  dryRuns: DryRuns,
+  job: Job,
+  { indexes, mine }: { indexes: readonly number[]; mine: readonly Task[] },
+): Promise<Task[]> {
+  const [first] = indexes;
+  if (first === undefined) return [];
+  const attempts = new Map<number, number>();
+  for (const task of mine)
+    attempts.set(indexOf(task), Math.max(attempts.get(indexOf(task)) ?? 0, task.spec.attempt ?? 0));
+  const attemptOf = (index: number): number => (attempts.get(index) ?? -1) + 1;
+  // Only the controllers may say which queue a task is in.
+  const { queue: _queue, ...spec } = job.spec;
+  const action = { type: 'create', index: first, attempt: attemptOf(first), failures: 0 } as const;
+  const draft = taskDraft({ ...job, spec }, action);
+  // With an identity, the task that it replaces has its name.
+  const { name: _taken, ...nameless } = draft.metadata;
+  const metadata = job.spec.identity ? { ...nameless, generateName: 'plan-' } : draft.metadata;
+  const model = outsideQueue(await dryRuns.create(Task, { ...draft, metadata }));
+  return indexes.map((index) => {
+    const name = taskName(job, index, attemptOf(index));
+    const uid = `plan/${job.metadata.namespace}/${name}`;
+    const ownSpec = withClaims({ ...model.spec, index }, job.spec.identity, name);
+    return { ...model, metadata: { ...model.metadata, name, uid }, spec: ownSpec };
+  });
+}

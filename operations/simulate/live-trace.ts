@@ -1,0 +1,183 @@
+/**
+ * `gantry sim --live`: hands the tasks of a trace to a cluster of simulated nodes, each at its time. API server, scheduler,
+ * controllers and node pools are the cluster's own.
+ *
+ * Invariant: it begins only where no node is real, and takes away what it has made, also when it is interrupted.
+ */
+import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { hostnameLabel } from '../../api/kinds/names.ts';
+import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { Namespace, Node, NodePool, Task } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { Client, Draft, Write } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
+import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
+import { chosenLoad, type LoadChoice } from './chosen-load.ts';
+import { failMachines } from './live-failures.ts';
+import { LiveMeter, type LiveSummary } from './live-meter.ts';
+import { readTextFile } from '../text-file.ts';
+
+export interface LiveTraceOptions extends LoadChoice {
+  client: Client;
+  clock: Clock;
+  signal: AbortSignal;
+  /** Simulated nodes to add for as long as it takes. */
+  nodesFile?: string;
+  /** Machines of pools die. */
+  fails?: boolean;
+  /** So many seconds of the trace pass in one. */
+  speed: number;
+  json: boolean;
+}
+
+type Run = LiveTraceOptions & { namespace: string };
+
+/** Of one transaction. */
+const writesAtOnce = 100;
+/** After the last task has come: when none was placed for so long, those that wait will not be. */
+const patienceMs = 60_000;
+const lookMs = 250;
+
+export async function simLive(options: LiveTraceOptions, output: Output): Promise<number> {
+  const { client, nodesFile, speed } = options;
+  const { tasks: trace } = await chosenLoad(options);
+  const nodes = nodesFile === undefined ? [] : parseNodes(await readTextFile(nodesFile), nodesFile);
+  await refuseRealNodes(client);
+  if (options.fails && (await client.list(NodePool)).items.length === 0)
+    throw new ApiError(
+      'Conflict',
+      '--failures lets machines of NodePools die, and this cluster has no NodePool',
+    );
+  const { name: namespace } = (await client.create(Namespace, { metadata: { generateName: 'sim-' } }))
+    .metadata;
+  const seconds = ((trace.at(-1)?.arrival ?? 0) - (trace[0]?.arrival ?? 0)) / speed;
+  output.err(`${trace.length} tasks come within ${Math.ceil(seconds)} s, in namespace ${namespace}\n`);
+  const added: string[] = [];
+  try {
+    await addNodes(nodes, { ...options, namespace }, added);
+    const summary = await measured(trace, { ...options, namespace });
+    output.out(options.json ? `${JSON.stringify(summary, null, 4)}\n` : textOf(summary));
+  } finally {
+    await client.delete(Namespace, { name: namespace });
+    for (const name of added) await client.delete(Node, { name }).catch(undefinedIfNotFound);
+  }
+  return 0;
+}
+
+async function refuseRealNodes(client: Client): Promise<void> {
+  const { items } = await client.list(Node);
+  if (items.length > 0 && items.every(({ metadata }) => metadata.labels?.[simulatedLabel] !== undefined))
+    return;
+  throw new ApiError(
+    'Conflict',
+    "--live is for a cluster of simulated nodes alone: 'gantry up --sim 10' starts one",
+  );
+}
+
+/** `added`: takes down the names of those that may be there. */
+async function addNodes(
+  nodes: readonly Node[],
+  { client, namespace, signal }: Run,
+  added: string[],
+): Promise<void> {
+  for (let from = 0; from < nodes.length && !signal.aborted; from += writesAtOnce) {
+    const part = nodes
+      .slice(from, from + writesAtOnce)
+      .map((node, at) => ({ node, name: `${namespace}-${from + at + 1}` }));
+    added.push(...part.map(({ name }) => name));
+    await client.transact(part.map(({ node, name }) => creation(node, name)));
+    await client.transact(part.map(({ node, name }) => report(node, name)));
+  }
+}
+
+function creation({ metadata, spec }: Node, name: string): Write {
+  const labels = { ...metadata.labels, [hostnameLabel]: name, [simulatedLabel]: 'true' };
+  const draft: Draft<Node> = { metadata: { name, labels }, spec: { taints: spec.taints ?? [] } };
+  return { verb: 'create', resource: Node, draft };
+}
+
+function report({ status: { allocatable: given, devices = [] } }: Node, name: string): Write {
+  const allocatable = { pods: '250', ...given };
+  const status = {
+    capacity: allocatable,
+    allocatable,
+    devices,
+    conditions: [{ type: 'Ready', status: 'True' }],
+  };
+  return {
+    verb: 'patch',
+    resource: Node,
+    key: { name },
+    patch: { type: 'merge', body: { status } },
+    subresource: 'status',
+  };
+}
+
+async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummary> {
+  const { client, clock, signal, namespace } = run;
+  const meter = new LiveMeter(clock);
+  const tasks = new Informer({ client, clock, resource: Task, scope: { namespace } });
+  const nodes = new Informer({ client, clock, resource: Node });
+  tasks.onChange((change) => meter.taskChanged(change));
+  nodes.onChange((change) => meter.nodeChanged(change));
+  tasks.start();
+  nodes.start();
+  try {
+    while (!(tasks.hasSynced && nodes.hasSynced) && !signal.aborted) await sleep(clock, lookMs, signal);
+    meter.begin();
+    const over = new AbortController();
+    const meanwhile = { ...run, signal: AbortSignal.any([signal, over.signal]) };
+    const failing = run.fails ? [failMachines(() => nodes.cache.list(), meanwhile)] : [];
+    await Promise.all(
+      [submit(trace, meanwhile, meter), ...failing].map((one) => one.finally(() => over.abort())),
+    );
+    while (meter.waiting > 0 && clock.monotonicMs() - meter.changedMs < patienceMs && !signal.aborted)
+      await sleep(clock, lookMs, signal);
+    return meter.summary(run.speed);
+  } finally {
+    await Promise.all([tasks.stop(), nodes.stop()]);
+  }
+}
+
+async function submit(trace: readonly SimTask[], run: Run, meter: LiveMeter): Promise<void> {
+  const { client, clock, signal, speed } = run;
+  const beganMs = clock.monotonicMs();
+  const dueMs = ({ arrival }: SimTask): number => beganMs + ((arrival - trace[0]!.arrival) * 1000) / speed;
+  for (let next = 0; next < trace.length && !signal.aborted; ) {
+    const nowMs = clock.monotonicMs();
+    const due = trace.slice(next, next + writesAtOnce).filter((one) => dueMs(one) <= nowMs);
+    const drafts = due.map((one, at) => draftOf(one, `t${next + at}`, run));
+    for (const { metadata } of drafts) meter.submitted(metadata.name ?? '');
+    if (due.length > 0)
+      await client.transact(drafts.map((draft) => ({ verb: 'create', resource: Task, draft })));
+    else await sleep(clock, Math.ceil(dueMs(trace[next]!) - nowMs), signal);
+    next += due.length;
+  }
+}
+
+/** What it asks for and where it may be; it seems to run for as long as it sleeps. */
+function draftOf({ task, duration }: SimTask, name: string, { namespace, speed }: Run): Draft<Task> {
+  const { priority, nodeSelector, affinity, tolerations } = task.spec;
+  const command = ['sleep', duration === undefined ? 'infinity' : (duration / speed).toFixed(3)];
+  const containers = task.spec.containers.map((one) => ({
+    name: one.name,
+    command,
+    resources: one.resources,
+  }));
+  const priorityClassName = priority === undefined ? undefined : bandOf(priority);
+  const spec = { containers, restartPolicy: 'Never', priorityClassName, nodeSelector, affinity, tolerations };
+  return { metadata: { namespace, name }, spec } as Draft<Task>;
+}
+
+function textOf({ tasks, placed, endedEarly, waitingSeconds, nodes, machineHours }: LiveSummary): string {
+  const { p50, p95, max } = waitingSeconds;
+  return formatTable([
+    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never, ${endedEarly} ended before their time`],
+    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, by the clock of the cluster`],
+    ['nodes', `${nodes.most} at most; ${nodes.came} came, ${nodes.went} went`],
+    ['machine hours', `${machineHours.toFixed(1)}, in the time of the trace`],
+  ]);
+}

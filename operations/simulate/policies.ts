@@ -1,0 +1,144 @@
+/** `gantry sim --policies`: how Gantry's pools do beside other autoscalers' rules, on a trace or on made-up load. */
+import type { Node } from '../../api/kinds/resources.ts';
+import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
+import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
+import { poolsOf, usualPool } from '../../scheduler/sim/elastic/machine-kinds.ts';
+import {
+  type LoadStudy,
+  type PolicyRow,
+  type StudyOptions,
+  studyPolicies,
+} from '../../scheduler/sim/elastic/policy-study.ts';
+import { parseNodes, refuseUnknownAmounts, type SimTask } from '../../scheduler/sim/trace.ts';
+import {
+  chosenLoad,
+  failures,
+  type LoadChoice,
+  madeUpLoad,
+  type NamedLoad,
+  usualHours,
+} from './chosen-load.ts';
+import { readTextFile } from '../text-file.ts';
+
+/** With neither a trace nor a load: all made-up loads, and the mixed one again with machines that fail. */
+export interface PolicyOptions extends ProfileFlags, LoadChoice {
+  /** Their kinds are the pools; absent: machines of 16 cores and 64 GiB, as many as it takes. */
+  nodesFile?: string;
+  /** With a trace or a load: some machines never arrive, and others die. */
+  fails?: boolean;
+  json: boolean;
+}
+
+const arrivalSeconds = 90;
+
+export async function simPolicies(options: PolicyOptions, output: Output): Promise<number> {
+  const { nodesFile, traceFile, load, seed, hours, fails = false } = options;
+  const { profile } = await chooseProfile(options);
+  const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
+  const chosen = (traceFile ?? load) === undefined ? undefined : await chosenLoad(options);
+  if (nodes && chosen) refuseUnknownAmounts(nodes, chosen.tasks);
+  const usual = [{ ...usualPool, name: 'machines', node: usualMachine(chosen?.tasks), cost: 1, max: 10_000 }];
+  const pools = nodes ? poolsOf(nodes) : usual;
+  const shared = { pools, profile, arrivalSeconds, seed };
+  const studies: LoadStudy[] = [];
+  for (const one of chosen ? [{ ...chosen, fails }] : allMadeUp(options)) {
+    const named = one.fails ? { load: `${one.name}, and machines fail`, ...failures } : { load: one.name };
+    const study = studyPolicies(batched(one.tasks), { ...shared, ...named, ...endOf(one.tasks, hours) });
+    studies.push(study);
+    if (!options.json) output.out(`${studies.length > 1 ? '\n' : ''}${textOf(study)}`);
+  }
+  if (options.json) output.out(`${JSON.stringify(studies, null, 4)}\n`);
+  return 0;
+}
+
+/** A trace without times, whose tasks all come at once, goes on for the hours that are asked for. */
+function endOf(trace: readonly SimTask[], hours = usualHours): Pick<StudyOptions, 'untilSeconds'> {
+  const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
+  return first === last ? { untilSeconds: last + hours * 3600 } : {};
+}
+
+function allMadeUp(choice: LoadChoice): (NamedLoad & { fails: boolean })[] {
+  const steady = (Object.keys(loads) as Load[]).map((name) => ({
+    ...madeUpLoad(name, choice),
+    fails: false,
+  }));
+  return [...steady, { ...madeUpLoad('mixed', choice), fails: true }];
+}
+
+/** Traces name no priority: their tasks are work that machines are fetched for. */
+function batched(trace: readonly SimTask[]): SimTask[] {
+  return trace.map(({ task, ...one }) => {
+    const { priority = 100_000, restartPolicy = 'Never' } = task.spec;
+    return { ...one, task: { ...task, spec: { ...task.spec, priority, restartPolicy } } };
+  });
+}
+
+/** It has a disk and a link for traces that ask for them. */
+function usualMachine(trace: readonly SimTask[] = []): Node {
+  const asked = new Set(trace.flatMap(({ task }) => Object.keys(taskRequests(task.spec))));
+  const more = Object.entries({ 'ephemeral-storage': '1Ti', [networkBandwidth]: '10G' });
+  const allocatable = {
+    cpu: '16',
+    memory: '64Gi',
+    pods: '110',
+    ...Object.fromEntries(more.filter(([name]) => asked.has(name))),
+  };
+  return {
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Node',
+    metadata: { name: 'machine' },
+    spec: {},
+    status: { allocatable, conditions: [{ type: 'Ready', status: 'True' }] },
+  };
+}
+
+const heads = [
+  'POLICY',
+  'MACHINE HOURS',
+  'ABOVE',
+  'P50',
+  'P95',
+  'FETCHED',
+  'MOVED',
+  'ENDED',
+  'CPU HOURS LOST',
+];
+
+function textOf({
+  load,
+  tasks,
+  leftOut,
+  leastMachineHours: least,
+  knownEndsMachineHours: known,
+  rows,
+}: LoadStudy): string {
+  const rest = ['', '', '', '', '', ''];
+  const foreseen =
+    known === undefined
+      ? []
+      : [['who knows all ends, and moves nothing', known.toFixed(1), percent(known / least - 1), ...rest]];
+  const bound = ['no less is possible', least.toFixed(1), '', ...rest];
+  const others = leftOut === 0 ? '' : `, without ${leftOut} that fit on none of the machines`;
+  return `${load}: ${tasks} tasks${others}\n${formatTable([heads, ...rows.map(cellsOf), ...foreseen, bound])}`;
+}
+
+const percent = (part: number): string => `${(100 * part).toFixed(1)} %`;
+
+function cellsOf(row: PolicyRow): string[] {
+  const { policy, machineHours, above, waitingSeconds, fetched, moved, ended, lostCpuHours } = row;
+  return [
+    policy,
+    machineHours.toFixed(1),
+    percent(above),
+    `${Math.round(waitingSeconds.p50)} s`,
+    `${Math.round(waitingSeconds.p95)} s`,
+    `${fetched}`,
+    `${moved}`,
+    `${ended}`,
+    lostCpuHours.toFixed(1),
+  ];
+}

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { wavesOf } from '../../../operations/apply/waves.ts';
+
+function waves(text: string): string {
+  const items = text.split(' ');
+  const placeOf = (item: string) => {
+    const [kind = '', name = ''] = item.split('/');
+    const namespaced = kind !== 'Namespace' && kind !== 'Queue';
+    return { resource: { group: '', kind, namespaced }, key: { name } };
+  };
+  return wavesOf(items, placeOf)
+    .map((wave) => wave.join(' '))
+    .join(' | ');
+}
+
+test.each([
+  ['objects that do not depend on each other go together', 'ConfigMap/a Job/a ConfigMap/b Secret/a'],
+  ['what others live in comes before them', 'Namespace/a Namespace/b | ConfigMap/a Job/a'],
+  [
+    'what others are checked against does, too',
+    'ConfigMap/a | ServiceAccount/a | Role/a | RoleBinding/a Job/a | Queue/a | Job/b',
+  ],
+  ['the same object twice is written twice, in order', 'ConfigMap/a ConfigMap/b | ConfigMap/a'],
+])('%s', (_fact, expected) => {
+  expect(waves(expected.replaceAll(' | ', ' '))).toBe(expected);
+});

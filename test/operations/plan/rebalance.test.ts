@@ -1,0 +1,128 @@
+/** `gantry rebalance` with the production scheduler, job controller and API server; nodes do at once what they are told. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Job, Node, Task } from '../../../api/kinds/resources.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
+import { ControllerRuntime } from '../../../client/runtime.ts';
+import { rebalance } from '../../../operations/plan/rebalance.ts';
+import { jobController } from '../../../controllers/job/reconcile.ts';
+import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+
+const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
+
+let cell: SchedulerCell;
+let runtime: ControllerRuntime;
+beforeEach(async () => {
+  cell = await SchedulerCell.open();
+  const { clock, random } = cell.cluster;
+  const client = cell.cluster.clientAs(controllers);
+  runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });
+  runtime.add(jobController());
+  const running = runtime.start();
+  await cell.cluster.until(() => runtime.hasSynced);
+  await running;
+  cell.startScheduler();
+});
+afterEach(async () => {
+  await runtime.stop({ graceMs: 0 });
+  await cell.close();
+});
+
+/** One turn of all nodes; tasks of `broken` nodes never run. */
+async function runNodes(broken = ''): Promise<Task[]> {
+  const { client, clock } = cell.cluster;
+  const { items } = await client.list(Task);
+  for (const { metadata, spec, status } of items) {
+    if (metadata.deletionTimestamp !== undefined) await cell.cluster.endTasks(metadata.name);
+    if (spec.nodeName === undefined || spec.nodeName === broken || status.phase === 'Running') continue;
+    const lastTransitionTime = timestamp(clock.now());
+    const conditions = [...(status.conditions ?? []), { type: 'Ready', status: 'True', lastTransitionTime }];
+    const body = { status: { phase: 'Running', conditions } };
+    await client.patch(Task, metadata, { type: 'merge', body }, { subresource: 'status' });
+  }
+  return items;
+}
+
+const ready = (tasks: readonly Task[]): number =>
+  tasks.filter(({ metadata, status }) => !metadata.deletionTimestamp && status.phase === 'Running').length;
+
+/** A service of two on n1, and n2, which has come back since. */
+async function serveTogether(maxSurge = 1): Promise<void> {
+  const { client } = cell.cluster;
+  await cell.createNode('n1');
+  await client.create(Job, {
+    metadata: { namespace: 'default', name: 'web' },
+    spec: {
+      type: 'Service',
+      replicas: 2,
+      update: { maxSurge, progressDeadlineSeconds: 10 },
+      disruption: { maxUnavailable: 0 },
+      template: { spec: { containers: [{ name: 'main', command: ['true'] }] } },
+    },
+  });
+  await cell.cluster.until(async () => {
+    await runNodes();
+    return (await client.get(Job, { namespace: 'default', name: 'web' })).status.readyReplicas === 2;
+  });
+  await cell.createNode('n2');
+}
+
+async function run(broken = ''): Promise<{ code: number; out: string; err: string; fewest: number }> {
+  const { client, clock } = cell.cluster;
+  const told = { out: '', err: '' };
+  const output = {
+    out: (text: string) => void (told.out += text),
+    err: (text: string) => void (told.err += text),
+    isTerminal: false,
+    colours: false,
+  };
+  const { signal } = new AbortController();
+  const limits = {
+    objectives: ['room', 'spread'] as const,
+    atMost: 10,
+    allowGaps: false,
+    timeoutMs: 900_000,
+  };
+  let code: number | undefined;
+  void rebalance({ client, clock, signal, ...limits }, output).then((result) => (code = result));
+  let fewest = Number.POSITIVE_INFINITY;
+  await cell.cluster.until(async () => {
+    fewest = Math.min(fewest, ready(await runNodes(broken)));
+    return code !== undefined;
+  });
+  return { ...told, code: code!, fewest };
+}
+
+it('moves a service apart with all its tasks ready at any time, and finds nothing to do right after', async () => {
+  await serveTogether();
+  const { code, out, fewest } = await run();
+  expect(out).toMatch(
+    /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; then 1\n1 move \(room, spread\)\n$/,
+  );
+  expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
+  expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
+});
+
+it('gives up a task whose stand-in is never ready, and says so', async () => {
+  await serveTogether();
+  const { code, out, err, fewest } = await run('n2');
+  expect(out).toBe('0 moves (room, spread)\n');
+  expect(err).toContain('default/web-0-0 stays on n1: no other was ready in its place in time\n');
+  expect({ code, fewest }).toEqual({ code: 1, fewest: 2 });
+});
+
+it('goes on when the node it was about to move to is gone', async () => {
+  await serveTogether();
+  await cell.cluster.client.delete(Node, { name: 'n2' });
+  expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
+});
+
+it('names a service that would gain by a move and may not surge', async () => {
+  await serveTogether(0);
+  expect(await run()).toMatchObject({
+    code: 0,
+    out:
+      '0 moves (room, spread)\n' +
+      'job default/web moves only with --allow-gaps, as spec.update.maxSurge is 0; to gain: job/web has 2 of its 2 tasks on n1; then 1\n',
+  });
+});

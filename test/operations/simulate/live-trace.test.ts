@@ -1,0 +1,118 @@
+/** `gantry sim --live` on the real API server and scheduler, with simulated nodes, on a virtual clock. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { poolLabel, simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { Namespace, Node, NodePool, Task } from '../../../api/kinds/resources.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import type { Draft } from '../../../client/client.ts';
+import { ControllerRuntime } from '../../../client/runtime.ts';
+import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
+import { type LiveTraceOptions, simLive } from '../../../operations/simulate/live-trace.ts';
+import { onClock } from '../../../cluster/test-cluster.ts';
+import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
+import { loads } from '../../../scheduler/sim/elastic/loads.ts';
+import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+
+let cell: SchedulerCell;
+let runtime: ControllerRuntime;
+let directory: string;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'gantry-live-'));
+  cell = await SchedulerCell.open();
+  const { client, clock, random } = cell.cluster;
+  await createSimulatedNodes(client, 1);
+  cell.startScheduler();
+  runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });
+  void runtime.add(simulatedTasks).start();
+  await cell.cluster.until(() => runtime.hasSynced);
+});
+afterEach(async () => {
+  await runtime.stop({ graceMs: 0 });
+  await cell.close();
+  rmSync(directory, { recursive: true });
+});
+
+function fileWith(name: string, text: string): string {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+}
+
+async function replay(
+  lines: string | undefined,
+  options: Partial<LiveTraceOptions> = {},
+): Promise<LiveSummary> {
+  const { client, clock } = cell.cluster;
+  const trace = lines && { traceFile: fileWith('trace.csv', `arrival,cpu,memory,duration,count\n${lines}`) };
+  let text = '';
+  const output = { out: (part: string) => (text += part), err: () => {}, isTerminal: false, colours: false };
+  const { signal } = new AbortController();
+  await simLive(
+    { client, clock, signal, ...trace, cores: 4, seed: 1, speed: 60, json: true, ...options },
+    output,
+  );
+  return JSON.parse(text);
+}
+
+async function expectNothingLeft(): Promise<void> {
+  const { client } = cell.cluster;
+  expect((await client.list(Node)).items.map(({ metadata }) => metadata.name)).toEqual(['sim-1']);
+  const own = (await client.list(Namespace)).items.filter(({ metadata }) => metadata.name.startsWith('sim-'));
+  expect(own.filter(({ metadata }) => !metadata.deletionTimestamp)).toEqual([]);
+}
+
+it('tasks come at their times, wait for those before them to end, and nodes of the file are there meanwhile', async () => {
+  const nodesFile = fileWith('nodes.csv', 'name,cpu,memory\nlarge,64,64Gi\n');
+  const summary = await onClock(
+    cell.cluster.clock,
+    replay('1000,60,1Gi,600,1\n1120,60,1Gi,60,1\n', { nodesFile }),
+  );
+  expect(summary).toMatchObject({ tasks: 2, placed: 2, endedEarly: 0, nodes: { most: 2, came: 0, went: 0 } });
+  // It comes after 2 s, and the first ends after 10.
+  expect(summary.waitingSeconds.max).toBeGreaterThan(5);
+  expect(summary.waitingSeconds.max).toBeLessThan(15);
+  await expectNothingLeft();
+});
+
+it('who interrupts it is told what is known, and nothing stays', async () => {
+  const abort = new AbortController();
+  const nodesFile = fileWith('nodes.csv', 'name,cpu,memory\na,1,1Gi\n');
+  const summary = replay('0,1,1Gi,60,1\n86400,1,1Gi,60,1\n', { nodesFile, signal: abort.signal });
+  await cell.cluster.until(async () => (await cell.cluster.client.list(Task)).items.length > 0);
+  abort.abort();
+  expect(await onClock(cell.cluster.clock, summary)).toMatchObject({ tasks: 1 });
+  await expectNothingLeft();
+});
+
+it('made-up load needs no file', async () => {
+  const summary = await onClock(
+    cell.cluster.clock,
+    replay(undefined, { load: 'batch', hours: 1, speed: 600 }),
+  );
+  const { length } = loads['batch work']({ hours: 1, cores: 4, seed: 1 });
+  expect(length).toBeGreaterThan(5);
+  expect(summary).toMatchObject({ tasks: length, placed: length });
+  await expectNothingLeft();
+});
+
+it('with --failures machines of pools die, and no other node', async () => {
+  const { client, clock } = cell.cluster;
+  const tenDays = (): Promise<LiveSummary> =>
+    replay('0,1,1Gi,60,1\n864000,1,1Gi,60,1\n', { fails: true, speed: 200_000 });
+  await expect(tenDays()).rejects.toThrow(/has no NodePool/);
+  const program = { command: ['local-machine'] };
+  const spec = { max: 1, template: { cpu: '1', memory: '1Gi' }, provision: program, release: program };
+  await client.create(NodePool, { metadata: { name: 'extra' }, spec } as Draft<NodePool>);
+  const labels = { [poolLabel]: 'extra', [simulatedLabel]: 'true' };
+  await client.create(Node, { metadata: { name: 'extra-1', labels } });
+  expect(await onClock(clock, tenDays())).toMatchObject({ nodes: { came: 0, went: 1 } });
+  await expectNothingLeft();
+});
+
+it('a cluster with a real node gets nothing', async () => {
+  await cell.cluster.client.create(Node, { metadata: { name: 'n1' } });
+  await expect(replay('0,1,1Gi,60,1\n')).rejects.toThrow(/simulated nodes alone/);
+  expect((await cell.cluster.client.list(Task)).items).toEqual([]);
+});

@@ -1,0 +1,71 @@
+/** `gantry sim --policies`, on files that the user names and on made-up load. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { simPolicies } from '../../../operations/simulate/policies.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'gantry-policies-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+async function said(options: Partial<Parameters<typeof simPolicies>[0]>): Promise<string> {
+  let text = '';
+  const output = { out: (part: string) => (text += part), err: () => {}, isTerminal: false, colours: false };
+  expect(await simPolicies({ cores: 10, seed: 1, json: false, ...options }, output)).toBe(0);
+  return text;
+}
+
+test('replays a trace on the kinds of machines that are in a list of nodes', async () => {
+  const [nodesFile, traceFile] = ['nodes.csv', 'trace.csv'].map((name) => join(directory, name));
+  writeFileSync(nodesFile!, 'name,cpu,memory\na,4,8Gi\nb,4,8Gi\nc,16,32Gi\n');
+  writeFileSync(traceFile!, 'arrival,cpu,memory,duration,count\n0,2,1Gi,600,2\n3600,1,1Gi,60,1\n');
+  const [study] = JSON.parse(await said({ nodesFile: nodesFile!, traceFile: traceFile!, json: true })) as {
+    tasks: number;
+    leastMachineHours: number;
+    rows: { policy: string; machineHours: number }[];
+  }[];
+  expect(study).toMatchObject({ tasks: 3 });
+  // Four cores for ten minutes, on machines that cost a quarter of the largest.
+  expect(study!.leastMachineHours).toBeCloseTo(0.25 / 6, 3);
+  expect(study!.rows.every(({ machineHours }) => machineHours >= study!.leastMachineHours)).toBe(true);
+  await expect(said({ traceFile: join(directory, 'none.csv') })).rejects.toThrow(/none.csv: no such file/);
+});
+
+test('prints a table for each made-up load', async () => {
+  const text = await said({ hours: 1 });
+  expect(text.match(/^[a-z, ]+: \d+ tasks$/gm)).toHaveLength(5);
+  expect(text).toMatch(/^Gantry, idleAfter 10m +\d+\.\d +\d+\.\d %/m);
+});
+
+function fileWith(name: string, text: string): string {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+}
+
+test('tasks that fit on no machine are left out and named, and make no policy better than is possible', async () => {
+  const head = 'arrival,cpu,memory,duration\n';
+  const text = await said({
+    traceFile: fileWith('some.csv', `${head}0,99,1Gi,9000\n0,1,1Gi,9000\n3600,1,1Gi,60\n`),
+  });
+  expect(text).toContain(': 2 tasks, without 1 that fit on none of the machines');
+  expect(text).toMatch(/^no less is possible +1\.0$/m);
+  const traceFile = fileWith('none-fits.csv', `${head}0,99,1Gi,60\n`);
+  await expect(said({ traceFile })).rejects.toThrow(/no task fits on any of the machines/);
+});
+
+test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are asked for, and on machines that fail", async () => {
+  const task = { bucket: 'a', tier: 0, cpu: 1, memory: 512.5, networkMbps: 6000, disk: 1024, host: 'h' };
+  const traceFile = fileWith('fenzo.json', JSON.stringify(['A', 'B', 'C'].map((id) => ({ id, ...task }))));
+  const study = async (fails: boolean) =>
+    JSON.parse(await said({ traceFile, hours: 48, fails, json: true }))[0];
+  const steady = await study(false);
+  expect(steady).toMatchObject({ tasks: 3, leastMachineHours: 2 * 48 });
+  expect(steady.rows[0].fetched).toBe(3);
+  expect((await study(true)).rows[0].fetched).toBeGreaterThan(3);
+});
+
+test('--load picks one made-up load, and names those there are', async () => {
+  const text = await said({ load: 'bursts', hours: 1, fails: true });
+  expect(text.match(/^[a-z, ]+(?=: \d+ tasks$)/gm)).toEqual(['bursts, and machines fail']);
+  await expect(said({ load: 'constructor' })).rejects.toThrow(/want services, batch, bursts, mixed/);
+});

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import type { Job, Task } from '../../../api/kinds/resources.ts';
+import { whyLeaving } from '../../../operations/why/leaving-why.ts';
+import type { LiveCell } from '../../../operations/live-cell.ts';
+
+const startMs = Date.UTC(2030, 0, 1);
+const job = {
+  metadata: { namespace: 'default', name: 'web', uid: 'web' },
+  spec: { type: 'Service', replicas: 1, update: { maxSurge: 1, minReadySeconds: 0 } },
+  status: {},
+} as unknown as Job;
+
+function taskOf(name: string, { node, status }: { node?: string; status: object }): Task {
+  const owner = { kind: 'Job', name: 'web', uid: 'web', controller: true };
+  return {
+    metadata: { namespace: 'default', name, uid: name, ownerReferences: [owner] },
+    spec: { job: 'web', index: 0, ...(node ? { nodeName: node } : {}) },
+    status: { phase: 'Running', ...status },
+  } as unknown as Task;
+}
+
+const leaving = taskOf('web-0-0', {
+  node: 'n2',
+  status: {
+    conditions: [
+      {
+        type: 'Leaving',
+        status: 'True',
+        message: 'node n2 is drained',
+        lastTransitionTime: new Date(startMs).toISOString(),
+      },
+    ],
+  },
+});
+const why = (standIns: Task[], seconds = 1): string | undefined =>
+  whyLeaving(
+    leaving,
+    { jobs: [job], tasks: [leaving, ...standIns] } as unknown as LiveCell,
+    startMs + seconds * 1000,
+  );
+
+test('a task that leaves says why, and where to', () => {
+  const because = 'is to leave n2, because node n2 is drained';
+  expect(why([])).toBe(`${because}; it has no stand-in yet`);
+  const pending = taskOf('web-0-1', {
+    status: { phase: 'Pending', pending: { message: 'no node has 4 cpu' } },
+  });
+  expect(why([pending])).toBe(`${because}; its stand-in web-0-1 has no node yet: no node has 4 cpu`);
+  expect(why([taskOf('web-0-1', { node: 'n3', status: {} })])).toBe(
+    `${because}; its stand-in web-0-1 runs on n3`,
+  );
+});
+
+test('one whose move was given up says that it stays, and one that was never asked says nothing', () => {
+  expect(why([], 700)).toBe(
+    'stays on n2: it was to leave, because node n2 is drained, but no stand-in was ready in time',
+  );
+  const still = taskOf('web-0-0', { node: 'n2', status: {} });
+  expect(whyLeaving(still, { jobs: [], tasks: [] } as unknown as LiveCell, startMs)).toBeUndefined();
+});
