@@ -6,7 +6,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import type { CommandContext, LocalCluster } from './command.ts';
-import { clusterNames } from './local-cluster-name.ts';
+import { clusterNames } from '../cluster/local/local-cluster-name.ts';
 import { UsageError } from './output/failure.ts';
 import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';

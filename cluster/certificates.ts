@@ -28,8 +28,8 @@ import {
   type NodeRecord,
   readJson,
   writeJson,
-} from './cluster-home.ts';
-import { serviceRangesOf } from './machine/routes.ts';
+} from './local/cluster-home.ts';
+import { serviceRangesOf } from './local/routes.ts';
 
 /** A local cluster's certificates are made anew long before they end: whenever an address changes, or with the cluster. */
 const days = 5 * 365;

@@ -14,24 +14,24 @@ import {
   type ClusterChoice,
   clusterThere,
   clusterToStart,
-} from './chosen-cluster.ts';
-import { type ClusterHome, clusterHome } from './cluster-home.ts';
+} from './local/chosen-cluster.ts';
+import { type ClusterHome, clusterHome } from './local/cluster-home.ts';
 import { showControlPlane } from './control-plane-status.ts';
 import { renewAdmin as renewAdminIn } from './credentials/renew-admin.ts';
 import type { DashboardOptions } from '../dashboard/server/dashboard.ts';
-import { down as downCluster } from './down.ts';
-import { ReservedPorts } from './machine/ports.ts';
-import { homeOfFlags } from './machines/machine-home.ts';
+import { down as downCluster } from './local/down.ts';
+import { ReservedPorts } from './host/ports.ts';
+import { homeOfFlags } from './install/machine-home.ts';
 import type { DirectoryFlags, DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
 import { PartFailure } from './readiness.ts';
-import { status as clusterStatus } from './status.ts';
-import { up as upCluster } from './up.ts';
+import { status as clusterStatus } from './local/status.ts';
+import { up as upCluster } from './local/up.ts';
 
 export { objectiveNames } from '../scheduler/moves/rebalance.ts';
 export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
-export { join as joinCluster, leave as leaveCluster, server } from './machines/commands.ts';
-export { moveData } from './members/move.ts';
+export { join as joinCluster, leave as leaveCluster, server } from './install/commands.ts';
+export { moveData } from './etcd/move.ts';
 export { simLive } from '../operations/simulate/live-trace.ts';
 export { drainTroubles, planLoss } from '../operations/plan/loss-plan.ts';
 export { plan } from '../operations/plan/manifest-plan.ts';
@@ -41,7 +41,7 @@ export { planRebalance, rebalance } from '../operations/plan/rebalance.ts';
 export { replayRecording } from '../operations/simulate/replay.ts';
 export { sim } from '../operations/simulate/simulate.ts';
 export { why } from '../operations/why/what-if.ts';
-export { upgrade as upgradeCluster } from './releases/commands.ts';
+export { upgrade as upgradeCluster } from './upgrade/commands.ts';
 
 function homeOf(name: string): ClusterHome {
   return clusterHome(name, { ...places([]), isRoot: process.getuid?.() === 0 });

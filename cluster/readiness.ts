@@ -7,9 +7,9 @@ import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
-import type { ClusterRecord, SupervisedHome } from './cluster-home.ts';
-import { listensOn } from './machine/ports.ts';
-import { isAlive } from './machine/process-identity.ts';
+import type { ClusterRecord, SupervisedHome } from './local/cluster-home.ts';
+import { listensOn } from './host/ports.ts';
+import { isAlive } from './host/process-identity.ts';
 import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
 
 /** Of the log of a part that failed. */

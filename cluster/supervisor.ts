@@ -12,8 +12,8 @@ import { closeSync, openSync } from 'node:fs';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
-import { readJson, type SupervisedHome, writeJson } from './cluster-home.ts';
-import { boundLogs } from './component-logs.ts';
+import { readJson, type SupervisedHome, writeJson } from './local/cluster-home.ts';
+import { boundLogs } from './local/component-logs.ts';
 import {
   identify,
   isAlive,
@@ -21,8 +21,8 @@ import {
   type ProcessIdentity,
   signal,
   terminate,
-} from './machine/process-identity.ts';
-import type { Part } from './parts.ts';
+} from './host/process-identity.ts';
+import type { Part } from './local/parts.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /** Of a command that somebody runs, which ends with it. */

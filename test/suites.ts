@@ -27,7 +27,7 @@ const slow = [
   'test/cli/login.test.ts',
   'test/cli/process.test.ts',
   'test/cluster/credentials/rotate-ca.test.ts',
-  'test/cluster/members/membership.test.ts',
+  'test/cluster/etcd/membership.test.ts',
   'test/operations/simulate/policies.test.ts',
   'test/controllers/certificate-signer/certificate-signer.test.ts',
   'test/controllers/certificate-signer/chains.test.ts',

@@ -17,8 +17,8 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client, Draft, ObjectKey } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { ensureCertificates, kubeconfigOf } from '../../cluster/certificates.ts';
-import { type ClusterHome, type ClusterRecord, clusterHome, createHome } from '../../cluster/cluster-home.ts';
-import { type Part, partsOf } from '../../cluster/parts.ts';
+import { type ClusterHome, type ClusterRecord, clusterHome, createHome } from '../../cluster/local/cluster-home.ts';
+import { type Part, partsOf } from '../../cluster/local/parts.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { cpuSeconds, residentBytes } from './process-usage.ts';
 

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import { type ClusterHome, clusterHome } from '../../cluster/cluster-home.ts';
+import { type ClusterHome, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { PartsRecord } from '../../cluster/supervisor.ts';
 
 export const gantry = resolve(import.meta.dirname, '../../gantry');

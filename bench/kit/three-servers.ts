@@ -16,7 +16,7 @@ import {
 } from '../../api/server/access/pki.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { connect } from '../../client/http-client.ts';
-import { memberArgs, peerUrl, type StoreMember, storeUrl } from '../../cluster/members/store-member.ts';
+import { memberArgs, peerUrl, type StoreMember, storeUrl } from '../../cluster/etcd/store-member.ts';
 import { eventually } from '../../test/kit/eventually.ts';
 import { ready } from './cell.ts';
 

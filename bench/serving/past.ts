@@ -8,7 +8,7 @@ import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
-import { readRecord } from '../../cluster/cluster-home.ts';
+import { readRecord } from '../../cluster/local/cluster-home.ts';
 import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
 import { fillJournal, storedPast } from '../kit/past-days.ts';
 import { percentile, type Table } from '../kit/table.ts';

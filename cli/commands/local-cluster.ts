@@ -1,7 +1,7 @@
 /** `gantry up`, `down` and `status`: handed on to the code that runs local clusters. */
 import type { DownOptions, UpOptions } from '../../cluster/options.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { clusterNameWords, defaultClusterName } from '../local-cluster-name.ts';
+import { clusterNameWords, defaultClusterName } from '../../cluster/local/local-cluster-name.ts';
 import { readManifests } from '../../operations/apply/manifest-files.ts';
 import { UsageError } from '../output/failure.ts';
 

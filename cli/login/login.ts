@@ -9,7 +9,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { logInWith, type Provider, providersOf, renewTokens } from './provider-login.ts';
+import { logInWith, type Provider, providersOf, renewTokens } from '../../client/access/provider-login.ts';
 import { endOf, TokenCache } from './token-cache.ts';
 
 export interface ProviderOptions {

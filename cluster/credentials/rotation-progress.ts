@@ -14,7 +14,7 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { readCredentialsRecord } from '../../client/access/credentials-record.ts';
 import type { Client } from '../../client/client.ts';
-import { storeDirectory } from '../machines/store-directory.ts';
+import { storeDirectory } from '../install/store-directory.ts';
 import type { Output } from '../options.ts';
 
 export interface RotationContext {

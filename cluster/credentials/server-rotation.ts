@@ -31,16 +31,16 @@ import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { crossSign } from '../../controllers/certificate-signer/authority.ts';
 import { readKeyPair } from '../certificates.ts';
-import { ensureOwnCertificates } from '../machines/machine-certificates.ts';
+import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import {
   kubeconfigIn,
   type MachineHome,
   type MachineRecord,
   readMachine,
   type ServerRecord,
-} from '../machines/machine-home.ts';
-import { authorityIn } from '../machines/machine-parts.ts';
-import { writeIdentity } from '../machines/node-identity.ts';
+} from '../install/machine-home.ts';
+import { authorityIn } from '../install/machine-parts.ts';
+import { writeIdentity } from '../install/node-identity.ts';
 import { refreshCopies } from './renew-admin.ts';
 
 export interface ServerFollower {

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
 import { commandContext, sessionWith } from '../../cli/context.ts';
 import { viewerIn } from './viewer.ts';
-import { providersOf } from '../../cli/login/provider-login.ts';
+import { providersOf } from '../../client/access/provider-login.ts';
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';

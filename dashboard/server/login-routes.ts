@@ -8,7 +8,7 @@
  *   POST /login/renew   {provider, refreshToken}                    Tokens
  *   GET /user                    the name of who has the key
  */
-import { beginLogin, finishLogin, type Provider, renewTokens } from '../../cli/login/provider-login.ts';
+import { beginLogin, finishLogin, type Provider, renewTokens } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import { type Door, keyOf } from './door.ts';

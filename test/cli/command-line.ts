@@ -11,7 +11,7 @@ import {
   type TestCluster,
   type TestClusterOptions,
   testCluster,
-} from '../../cluster/test-cluster.ts';
+} from '../../cluster/testing/test-cluster.ts';
 
 export interface Ran {
   code: number;

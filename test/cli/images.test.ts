@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
 import type { CommandContext } from '../../cli/command.ts';
 import { listImages } from '../../cli/nodes/image.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {

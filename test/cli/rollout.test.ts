@@ -4,7 +4,7 @@ import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { followJob } from '../../cli/jobs/follow-job.ts';
 import type { Client } from '../../client/client.ts';
-import { onClock } from '../../cluster/test-cluster.ts';
+import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;

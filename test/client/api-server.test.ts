@@ -16,7 +16,7 @@ import { Informer } from '../../client/informer.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { FaultyClient } from '../../client/testing/index.ts';
-import { onClock, type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { onClock, type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { eventually } from '../kit/eventually.ts';
 import { testAuthority } from '../kit/test-authority.ts';
 import { ChangeLog, versionsOf } from './change-log.ts';

@@ -10,7 +10,7 @@ import type { Client } from '../../client/client.ts';
 import { interceptClient } from '../../client/client-interceptor.ts';
 import { Informer } from '../../client/informer.ts';
 import { FaultyClient, until } from '../../client/testing/index.ts';
-import { testCluster } from '../../cluster/test-cluster.ts';
+import { testCluster } from '../../cluster/testing/test-cluster.ts';
 import { cpuMs } from '../kit/time-spent.ts';
 import { ChangeLog, versionsOf } from './change-log.ts';
 import { clusters, type TestCluster } from './clusters.ts';

@@ -1,7 +1,7 @@
 /** Which Node status lets `gantry up`, `server` and `join` say that a node is Ready. */
 import { expect, test } from 'vitest';
 import type { Node } from '../../api/kinds/resources.ts';
-import { identify } from '../../cluster/machine/process-identity.ts';
+import { identify } from '../../cluster/host/process-identity.ts';
 import { isReadyNow } from '../../cluster/readiness.ts';
 
 const node = {

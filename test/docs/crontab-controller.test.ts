@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { ControllerRuntime, isConditionTrue, Job } from '../../client/index.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { CronTab, cronTabController } from '../../docs/examples/crontab-controller.ts';
 
 const [definition, object] = parseAllDocuments(readFileSync('manifests/06-crontab.yaml', 'utf8')).map(

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ControllerRuntime, Node, Task } from '../../client/index.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { airyScheduler } from '../../docs/examples/own-scheduler.ts';
 
 let cluster: TestCluster;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ConfigMap, ControllerRuntime, hasReason, Job } from '../../client/index.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { settingsController } from '../../docs/examples/settings-controller.ts';
 
 let cluster: TestCluster;

@@ -5,7 +5,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Event, Task } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { signal } from '../../cluster/machine/process-identity.ts';
+import { signal } from '../../cluster/host/process-identity.ts';
 import { removeNodeRoutes } from '../../nodeagent/network/routes/node-routes.ts';
 import { removeSourceTable } from '../../nodeagent/network/source-guard.ts';
 import { eventually } from '../kit/eventually.ts';

@@ -3,7 +3,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Job, Task } from '../../api/kinds/resources.ts';
-import { isAlive, signal } from '../../cluster/machine/process-identity.ts';
+import { isAlive, signal } from '../../cluster/host/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 

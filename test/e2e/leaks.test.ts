@@ -11,7 +11,7 @@ import { ConfigMap, Secret, Service, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import { namespacePath } from '../../cluster/machine/network.ts';
+import { namespacePath } from '../../cluster/local/network.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { nodeTraces } from './node-traces.ts';

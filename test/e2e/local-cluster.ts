@@ -7,7 +7,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa, type Options, type Result } from 'execa';
-import { type ClusterRecord, clusterHome } from '../../cluster/cluster-home.ts';
+import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { PartsRecord } from '../../cluster/supervisor.ts';
 import { Lines } from '../kit/lines.ts';
 

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { ExecutorInfo, Offer, TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
-import { isAlive, signal } from '../../cluster/machine/process-identity.ts';
+import { isAlive, signal } from '../../cluster/host/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';
 import type { Lines } from '../kit/lines.ts';
 import { LocalCluster } from './local-cluster.ts';

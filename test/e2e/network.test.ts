@@ -8,8 +8,8 @@ import type { EndpointSlice, Ingress, Node, Service, Task } from '../../api/kind
 import { isAllottedPort } from '../../api/kinds/tasks/task-request.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
-import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/machine/network.ts';
-import { signal } from '../../cluster/machine/process-identity.ts';
+import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
+import { signal } from '../../cluster/host/process-identity.ts';
 import { eventually, patience } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 

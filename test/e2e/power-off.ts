@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { writeJson } from '../../cluster/cluster-home.ts';
-import { signal } from '../../cluster/machine/process-identity.ts';
+import { writeJson } from '../../cluster/local/cluster-home.ts';
+import { signal } from '../../cluster/host/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';
 import type { LocalCluster } from './local-cluster.ts';
 

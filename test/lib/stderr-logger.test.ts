@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { ControllerRuntime, controller, Job } from '../../client/index.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 afterEach(async () => {

@@ -12,7 +12,7 @@ import type {
   TaskStatus,
 } from '../../client/mesos/messages.ts';
 import { RecordReader } from '../../client/mesos/record-io.ts';
-import { onClock, type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { onClock, type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import type { RoleAccess } from '../../mesos/http/acls.ts';
 import type { AnswerStream, MesosAnswer } from '../../mesos/http/answer.ts';
 import { MesosService, type MesosServiceOptions } from '../../mesos/mesos-service.ts';

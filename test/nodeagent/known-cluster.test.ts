@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { asApiError } from '../../api/meta/api-error.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { KnownCluster } from '../../nodeagent/known-cluster.ts';
 
 const groups = ['system:nodes', 'system:authenticated'];

@@ -4,7 +4,7 @@ import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { nodeInfo } from '../../nodeagent/machine.ts';
 import { Registration } from '../../nodeagent/registration.ts';
 

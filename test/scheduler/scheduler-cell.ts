@@ -2,7 +2,7 @@
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { Scheduler } from '../../scheduler/scheduler.ts';
 import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
 

@@ -5,7 +5,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import { type TestCluster, testCluster } from '../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { Scheduler } from '../../scheduler/scheduler.ts';
 import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
 

@@ -12,7 +12,7 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { openEmbeddedStore } from '../../api/store/embedded-store.ts';
-import { testCluster } from '../../cluster/test-cluster.ts';
+import { testCluster } from '../../cluster/testing/test-cluster.ts';
 
 const archives = join(import.meta.dirname, 'released');
 

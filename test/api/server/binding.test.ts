@@ -6,7 +6,7 @@ import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
-import { onClock } from '../../../cluster/test-cluster.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { stores } from '../../kit/stores.ts';
 import { addNode, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 

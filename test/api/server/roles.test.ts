@@ -14,7 +14,7 @@ import {
   Task,
 } from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 const authenticated = 'system:authenticated';
 

@@ -16,7 +16,7 @@ import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
 import { until } from '../../../client/testing/until.ts';
 import { rotateTokenKeys } from '../../../cluster/credentials/rotate-token-keys.ts';
-import { onClock } from '../../../cluster/test-cluster.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { followTokenKeyRotation } from '../../../nodeagent/credentials/follow-rotations.ts';
 import { ApiAccess } from '../../../nodeagent/volumes/api-access.ts';
 import { addNode, TestServer } from '../../api/server/test-server.ts';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
-import { onClock } from '../../../cluster/test-cluster.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { AlarmWorld, toSlack } from './world.ts';
 
 let world: AlarmWorld;

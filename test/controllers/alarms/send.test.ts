@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Receiver } from '../../../api/kinds/alarms/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
-import { testCluster } from '../../../cluster/test-cluster.ts';
+import { testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { Message } from '../../../controllers/alarms/delivery/message.ts';
 import { send } from '../../../controllers/alarms/delivery/send.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';

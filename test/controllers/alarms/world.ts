@@ -6,7 +6,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { Message } from '../../../controllers/alarms/delivery/message.ts';
 import { alarmDeliveryController } from '../../../controllers/alarms/delivery/reconcile.ts';
 import { cronAlarmController, jobAlarmController } from '../../../controllers/alarms/reconcile.ts';

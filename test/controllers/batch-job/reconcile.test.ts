@@ -4,7 +4,7 @@ import { BatchJob, Event, Job, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { controllerOf, timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerRuntime } from '../../../client/runtime.ts';
-import type { TestCluster } from '../../../cluster/test-cluster.ts';
+import type { TestCluster } from '../../../cluster/testing/test-cluster.ts';
 import { batchJobController } from '../../../controllers/batch-job/reconcile.ts';
 import { lastWrite } from '../last-write.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ControllerRevision, DaemonSet, Job, Node, Task } from '../../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
-import type { TestCluster } from '../../../cluster/test-cluster.ts';
+import type { TestCluster } from '../../../cluster/testing/test-cluster.ts';
 import { daemonSetController } from '../../../controllers/daemon-set/reconcile.ts';
 import { lastWrite } from '../last-write.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';

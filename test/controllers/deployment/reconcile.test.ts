@@ -11,7 +11,7 @@ import {
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ControllerRuntime } from '../../../client/runtime.ts';
-import type { TestCluster } from '../../../cluster/test-cluster.ts';
+import type { TestCluster } from '../../../cluster/testing/test-cluster.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
 import {
   replicaSetController,

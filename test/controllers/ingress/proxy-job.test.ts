@@ -11,7 +11,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { keptOutBy } from '../../../controllers/ingress/kept-out.ts';
 import { ingressController } from '../../../controllers/ingress/reconcile.ts';
 

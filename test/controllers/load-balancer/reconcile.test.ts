@@ -13,7 +13,7 @@ import { conditionOf } from '../../../api/meta/conditions.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { parsePool } from '../../../controllers/load-balancer/address-pool.ts';
 import { loadBalancerController } from '../../../controllers/load-balancer/reconcile.ts';
 

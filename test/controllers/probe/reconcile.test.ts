@@ -6,7 +6,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { alarmDeliveryController } from '../../../controllers/alarms/delivery/reconcile.ts';
 import { probeAlarmController } from '../../../controllers/alarms/reconcile.ts';
 import { probeController } from '../../../controllers/probe/reconcile.ts';

@@ -5,7 +5,7 @@ import { messageOf } from '../../../api/meta/api-error.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { onClock } from '../../../cluster/test-cluster.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { NodeLifecycle } from '../../../controllers/node-lifecycle/node-lifecycle.ts';
 import { statefulSetController } from '../../../controllers/stateful-set/reconcile.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';

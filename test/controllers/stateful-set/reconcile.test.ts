@@ -10,7 +10,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerRuntime } from '../../../client/runtime.ts';
-import type { TestCluster } from '../../../cluster/test-cluster.ts';
+import type { TestCluster } from '../../../cluster/testing/test-cluster.ts';
 import { statefulSetController } from '../../../controllers/stateful-set/reconcile.ts';
 import { lastWrite } from '../last-write.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';

@@ -1,7 +1,7 @@
 /** Revisions of any workload that has a template; here of a Deployment, which keeps none itself. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ControllerRevision, Deployment } from '../../../api/kinds/resources.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { revisionLabel } from '../../../controllers/workloads/job-of.ts';
 import { dropOldRevisions, newestRevision, templateOf } from '../../../controllers/workloads/revisions.ts';
 

@@ -5,7 +5,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { homeOf } from '../../../controllers/job/node-fit.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 

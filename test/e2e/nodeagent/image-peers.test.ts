@@ -12,7 +12,7 @@ import {
   type KeyPair,
 } from '../../../api/server/access/pki.ts';
 import { httpServer } from '../../../client/transport/http-server.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { parseManifest } from '../../../nodeagent/images/image-manifest.ts';

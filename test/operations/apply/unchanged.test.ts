@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { applyTogether } from '../../../operations/apply/apply-objects.ts';
 import type { WantedObject } from '../../../operations/apply/manifest-objects.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 const key = { namespace: 'default', name: 'web' };
 let cluster: TestCluster;

@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../lib/clock.ts';
 import { Discovery } from '../../../operations/objects/discovery.ts';
 import { parseTargets } from '../../../operations/objects/target.ts';
 import type { Client } from '../../../client/client.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 let directory: string;

@@ -10,7 +10,7 @@ import type { Draft } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
 import { type LiveTraceOptions, simLive } from '../../../operations/simulate/live-trace.ts';
-import { onClock } from '../../../cluster/test-cluster.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';

@@ -5,7 +5,7 @@ import type { Output } from '../../../lib/terminal/output.ts';
 import type { Client } from '../../../client/client.ts';
 import { whyQueued } from '../../../operations/why/queue-why.ts';
 import { why } from '../../../operations/why/what-if.ts';
-import { type TestCluster, testCluster } from '../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Job, StatefulSet } from '../../../../api/kinds/resources.ts';
 import { messageOf } from '../../../../api/meta/api-error.ts';
-import { type TestCluster, testCluster } from '../../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {

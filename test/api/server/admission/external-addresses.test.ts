@@ -6,7 +6,7 @@ import {
   externalAddressesCondition,
 } from '../../../../api/kinds/services/external-addresses.ts';
 import type { Client } from '../../../../client/client.ts';
-import { type TestCluster, testCluster } from '../../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 let dev: Client;

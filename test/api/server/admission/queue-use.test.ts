@@ -12,7 +12,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
-import { type TestCluster, testCluster } from '../../../../cluster/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 let dev: Client;

@@ -16,7 +16,7 @@ import { createAgentClient } from '../../../../api/server/agents/agent-client.ts
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { encodeObject } from '../../../../api/server/objects/object-bytes.ts';
 import { componentNames, type User } from '../../../../api/server/user.ts';
-import { onClock } from '../../../../cluster/test-cluster.ts';
+import { onClock } from '../../../../cluster/testing/test-cluster.ts';
 import { copyName } from '../../../../nodeagent/logs/archive/copied-log.ts';
 import { DirectoryArchive } from '../../../../nodeagent/logs/archive/directory-archive.ts';
 import { logStart } from '../../../../nodeagent/logs/archive/new-pieces.ts';

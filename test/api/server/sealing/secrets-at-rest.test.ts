@@ -13,7 +13,7 @@ import { newSecretKey, sealValue } from '../../../../api/server/sealing/sealed-v
 import { readVersion } from '../../../../api/server/writes/versions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
-import { onClock } from '../../../../cluster/test-cluster.ts';
+import { onClock } from '../../../../cluster/testing/test-cluster.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { TestServer } from '../test-server.ts';
 

@@ -1,0 +1,68 @@
+/**
+ * What this machine can do: system packages, the driver its nodes can have, namespaces.
+ *
+ * This room: what a local cluster takes of its machine.
+ */
+import { execa } from 'execa';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Driver, UpOptions } from '../options.ts';
+import { networkNamespacesProblem } from '../local/network.ts';
+
+export interface Machine {
+  driver: Driver;
+  /** Whether each node has a network namespace. */
+  namespaces: boolean;
+  /** Why something is not as good as it could be; for the user. */
+  remarks: string[];
+}
+
+export interface MachineWishes {
+  options: UpOptions;
+  /** Whether there will be any nodes. */
+  hasNodes: boolean;
+  /** cluster/system-packages.sh */
+  packagesScript: string;
+}
+
+export async function examineMachine({ options, hasNodes, packagesScript }: MachineWishes): Promise<Machine> {
+  const remarks: string[] = [];
+  const isRoot = process.getuid?.() === 0;
+  const wantsContainers =
+    hasNodes && options.driver !== 'unconfined' && process.platform === 'linux' && isRoot;
+  const wantsEngine = wantsContainers && options.driver === 'cri';
+  const packages = [
+    ...(wantsContainers ? ['node'] : []),
+    ...(wantsEngine ? ['cri'] : []),
+    ...(options.etcd ? ['etcd'] : []),
+  ];
+  await installPackages(packagesScript, packages);
+  if (hasNodes && (options.driver === 'oci' || options.driver === 'cri') && !wantsContainers) {
+    throw new ApiError(
+      'BadRequest',
+      `--driver ${options.driver} needs root on Linux; run as root, or use --driver unconfined`,
+    );
+  }
+  if (hasNodes && options.driver !== 'unconfined' && !wantsContainers) {
+    remarks.push('tasks run as plain processes without limits: real containers need root on Linux');
+  }
+  const problem = hasNodes ? await networkNamespacesProblem() : 'no nodes';
+  if (problem && hasNodes) remarks.push(`nodes share this machine's network: ${problem}`);
+  return {
+    driver: wantsContainers ? (options.driver ?? 'auto') : 'unconfined',
+    namespaces: problem === undefined,
+    remarks,
+  };
+}
+
+/** `script`: cluster/system-packages.sh. Throws ApiError ServiceUnavailable when something is missing in the end. */
+export async function installPackages(script: string, sets: readonly string[]): Promise<void> {
+  // Without a set, the script installs all that it knows.
+  if (sets.length === 0) return;
+  // What it says is worth reading while it works.
+  const { exitCode } = await execa('sh', [script, ...sets], { reject: false, stderr: 'inherit' });
+  if (exitCode !== 0)
+    throw new ApiError(
+      'ServiceUnavailable',
+      `system packages are missing, see above${sets.includes('node') ? "; 'gantry up --driver unconfined' does without containers" : ''}`,
+    );
+}

@@ -1,0 +1,37 @@
+/** Which running processes have to start again when `gantry server` or `gantry join` changes the machine's settings. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
+import { terminate } from '../host/process-identity.ts';
+import type { ExpectedAgent } from '../readiness.ts';
+import type { PartsRecord } from '../supervisor.ts';
+import type { MachineHome, MachineRecord } from './machine-home.ts';
+import { agentArgs, agentPart } from './machine-parts.ts';
+
+const graceMs = 5000;
+
+/**
+ * After the API server's URL has changed. The supervisor restarts a process whose flags change, but these read the URL
+ * from a kubeconfig. `before`: what ran when the command began.
+ */
+export async function restartClients({ parts }: PartsRecord, clock: Clock): Promise<void> {
+  const clients = Object.entries(parts).filter(
+    ([name]) => name === 'controllers' || name === 'scheduler' || name.startsWith('node-'),
+  );
+  await Promise.all(clients.map(([, part]) => terminate(part, graceMs, clock)));
+}
+
+export interface Earlier {
+  /** machine.json and parts.json when the command began. */
+  known: MachineRecord | undefined;
+  before: PartsRecord;
+  home: MachineHome;
+  isRoot: boolean;
+}
+
+export function expectedAgent(
+  machine: MachineRecord,
+  { known, before, home, isRoot }: Earlier,
+): ExpectedAgent {
+  const isSame = known && isDeepStrictEqual(agentArgs(home, known, isRoot), agentArgs(home, machine, isRoot));
+  return { address: machine.address, replaces: isSame ? undefined : before.parts[agentPart(machine)] };
+}

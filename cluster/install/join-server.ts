@@ -1,0 +1,178 @@
+/**
+ * `gantry join --server`: makes this machine a further server of a cluster that is there. The token gets it an authority
+ * under the cluster's; with that it signs for itself, and joins the store as an administrator. From then on it is like the first,
+ * and `gantry server` starts it. A server whose etcd member was removed joins again in the same way.
+ */
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { Service } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { sleep } from '../../lib/clock.ts';
+import { kubernetesServiceName } from '../../api/server/upkeep/kubernetes-service-names.ts';
+import { membersOf } from '../../api/store/etcd-members.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { requestCertificate, serverAuthority } from '../../client/access/requested-certificate.ts';
+import { replaceFile } from '../../client/access/shared-file.ts';
+import { connect } from '../../client/http-client.ts';
+import { writeJson } from '../local/cluster-home.ts';
+import { addMember, giveVotes } from '../etcd/membership.ts';
+import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member.ts';
+import type { JoinFlags } from '../options.ts';
+import { Steps } from '../steps.ts';
+import { withEtcd } from './etcd-access.ts';
+import type { Invitation } from './invitation.ts';
+import { ensureOwnCertificates } from './machine-certificates.ts';
+import type { MachineContext } from './machine-context.ts';
+import { addressTowards, machineFacts } from './machine-facts.ts';
+import {
+  createMachineHome,
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+} from './machine-home.ts';
+import { refuseToken, writeIdentity } from './node-identity.ts';
+import { planServer, refuseOtherFamilies } from './plan-machine.ts';
+import { besideStore } from './recover-quorum.ts';
+import { saveMembers } from './saved-members.ts';
+import { prepareServer, startServer } from './server.ts';
+import { storeDirectory } from './store-directory.ts';
+
+const pollMs = 200;
+
+export async function joinAsServer(
+  invitation: Invitation,
+  flags: JoinFlags,
+  context: MachineContext,
+): Promise<number> {
+  const { home, clock, output } = context;
+  const steps = new Steps(3, output, clock);
+  const planned = await steps.run('machine', async (note) => {
+    const machine = await plan(invitation, flags, context);
+    note(`${machine.name}, ${machine.address}`);
+    return machine;
+  });
+  await steps.run('authority', async (note) => {
+    await fetchAuthority(home, planned, invitation.config);
+    note(home.pki);
+  });
+  const store = await steps.run('store', async (note) => {
+    const others = await joinStore(planned, invitation.config, context);
+    note(`beside ${others.map(({ name }) => name).join(', ')}`);
+    return others;
+  });
+  const code = await startServer({ ...flags, name: planned.cluster }, context);
+  if (code === 0) await voteWithOthers(planned, store, context, parseDuration(flags.wait, '--wait'));
+  return code;
+}
+
+async function plan(
+  { config, cluster }: Invitation,
+  flags: JoinFlags,
+  { home, ...context }: MachineContext,
+): Promise<MachineRecord> {
+  const facts = await machineFacts();
+  const towards = await addressTowards(config.server);
+  const addresses = [...new Set([...(towards ? [towards] : []), ...facts.addresses])];
+  const machine = planServer(
+    await readMachine(home),
+    { ...flags, name: cluster },
+    { home, facts: { ...facts, addresses, canHaveMember: true } },
+  );
+  await prepareServer(machine, { home, ...context });
+  await createMachineHome(home);
+  return machine;
+}
+
+/** What the token is for. */
+async function fetchAuthority(
+  home: MachineHome,
+  { name }: MachineRecord,
+  config: ClusterConfig,
+): Promise<void> {
+  const client = connect(config);
+  try {
+    const issued = await requestCertificate(client, serverAuthority(name)).catch(refuseToken);
+    await writeIdentity(home.pki, 'authority', issued);
+    await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
+  } finally {
+    client.close();
+  }
+}
+
+/** Writes down last what this machine is: until then, a join that was cut off begins anew. Gives the members that were there. */
+async function joinStore(
+  machine: MachineRecord,
+  { server }: ClusterConfig,
+  { home, clock }: MachineContext,
+): Promise<StoreMember[]> {
+  const { member, ...base } = machine.server!;
+  const joined = { ...base, hasJoined: true };
+  // `gantry remove` has revoked it.
+  if (member?.isRemoved) await rm(join(home.pki, 'node-client.crt'), { force: true });
+  await ensureOwnCertificates(home, { ...machine, server: joined });
+  // Its own server does not run yet.
+  const client = connect({
+    ...(await loadClusterConfig([kubeconfigIn(home, 'admin')])),
+    server,
+    servers: [server],
+  });
+  try {
+    const at = { namespace: defaultNamespace, name: kubernetesServiceName };
+    refuseOtherFamilies(await client.get(Service, at), machine);
+    const { authority, members } = await storeDirectory(client);
+    const others = members.filter(({ name }) => name !== machine.name);
+    if (others.length === 0)
+      throw new ApiError(
+        'Conflict',
+        `${machine.name} is the only server of the cluster: give this one another name`,
+      );
+    await replaceFile(join(home.storePki, 'ca.crt'), authority, 0o644);
+    await writeIdentity(
+      home.storePki,
+      'authority',
+      await requestCertificate(client, serverAuthority(machine.name, 'store')),
+    );
+    await ensureOwnCertificates(home, { ...machine, server: { ...joined, member: {} } });
+    // It may hold writes that the cluster never got.
+    if (member?.isRemoved && existsSync(home.store))
+      await rename(home.store, besideStore({ home, clock }, 'removed'));
+    // What an earlier try has left is no data: its member was never heard.
+    await rm(home.store, { recursive: true, force: true });
+    const joining = await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) =>
+      addMember(etcd, machine, clock),
+    );
+    const store = storeUrl([machine, ...others], home.storePki);
+    await writeJson(home.recordFile, { ...machine, server: { ...joined, store, member: { joining } } });
+    return others;
+  } finally {
+    client.close();
+  }
+}
+
+/** Once it has all data. */
+async function voteWithOthers(
+  { name }: MachineRecord,
+  others: readonly StoreMember[],
+  { home, clock }: MachineContext,
+  timeoutMs: number,
+): Promise<void> {
+  const endpoints = others.map(clientEndpoint);
+  const untilMs = clock.monotonicMs() + timeoutMs;
+  await withEtcd({ home, clock }, endpoints, async (access) => {
+    while (!(await membersOf(access)).some((member) => member.name === name)) {
+      if (clock.monotonicMs() > untilMs)
+        throw new ApiError(
+          'Timeout',
+          `the member of the store on this machine does not start: see ${home.logs}`,
+        );
+      await sleep(clock, pollMs);
+    }
+    await giveVotes(access, clock);
+  });
+  await saveMembers({ home, clock }, endpoints);
+}

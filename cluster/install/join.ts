@@ -1,0 +1,149 @@
+/**
+ * `gantry join`: makes this machine a node of a cluster that is there. The token opens the door once; from then on the
+ * machine has a certificate of its own, whose key never leaves it. Run again, it goes on where it was cut off, and needs no
+ * token for what it has.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { type JoinToken, readJoinToken } from '../../api/meta/certificates/join-token.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
+import { serverUrlOf } from '../../client/access/first-contact.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect } from '../../client/http-client.ts';
+import { parseFlags } from '../../nodeagent/flags.ts';
+import { writeJson } from '../local/cluster-home.ts';
+import type { JoinFlags } from '../options.ts';
+import { waitForNodes } from '../readiness.ts';
+import { Steps } from '../steps.ts';
+import { readParts } from '../supervisor.ts';
+import { expectedAgent, restartClients } from './changed-settings.ts';
+import { type Invitation, invitationOf } from './invitation.ts';
+import { joinAsServer } from './join-server.ts';
+import { writeWayIn } from './machine-certificates.ts';
+import type { MachineContext } from './machine-context.ts';
+import { addressTowards, machineFacts } from './machine-facts.ts';
+import {
+  createMachineHome,
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+} from './machine-home.ts';
+import { agentArgs, packagesOf } from './machine-parts.ts';
+import { ensureServingCertificate, fetchIdentity } from './node-identity.ts';
+import { planNode } from './plan-machine.ts';
+import { bringBackNode } from './returned-node.ts';
+import { checkMembership, removedError } from './saved-members.ts';
+import { startServer } from './server.ts';
+
+/** `server`: where the API server is; it may be left out where the machine has joined. */
+export async function joinCluster(
+  server: string | undefined,
+  flags: JoinFlags,
+  context: MachineContext,
+): Promise<number> {
+  const { home, clock, output } = context;
+  const timeoutMs = parseDuration(flags.wait, '--wait');
+  const token = await tokenFrom(flags);
+  const known = await readMachine(home);
+  if (known?.server && flags.server && !(await checkMembership(context)))
+    return startServer({ ...flags, name: known.cluster }, context);
+  const invitation = await invitationOf(home, { known: await readMachine(home), server, token, clock });
+  if (flags.server) return joinAsServer(newcomer(known, invitation), flags, context);
+  if (known?.server) throw removedError(known);
+  for (const flag of serverFlagsIn(flags))
+    output.err(`warning: ${flag} has no effect without --server; add --server, or leave it out\n`);
+  const before = await readParts(home);
+  const usedServers = known ? await serversOf(home) : [];
+  const url = invitation?.config.server ?? (server === undefined ? undefined : serverUrlOf(server));
+  const steps = new Steps(4, output, clock);
+
+  const machine = await steps.run('machine', async (note) => {
+    const planned = await prepare(known, { flags, invitation, url }, context);
+    note(`${planned.name}, ${planned.address}`);
+    return planned;
+  });
+  await steps.run('certificates', async (note) => {
+    if (invitation) await fetchIdentity(home, machine, invitation.config);
+    else if (url !== undefined && !usedServers.includes(url))
+      await writeWayIn(home, { cluster: machine.cluster, url, user: 'node', certificate: 'node-client' });
+    await ensureServingCertificate(home, machine);
+    await writeJson(home.recordFile, machine);
+    note(home.config);
+  });
+  await steps.run('supervisor', async (note) => {
+    note(await context.start());
+    if (url !== undefined && !usedServers.includes(url)) await restartClients(before, clock);
+  });
+  await steps.run('node', async (note) => {
+    const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
+    await bringBackNode(client, machine, { before, clock });
+    await waitForNodes(client, [machine.name], {
+      home: { ...home, name: machine.cluster },
+      clock,
+      timeoutMs,
+      agent: expectedAgent(machine, { known, before, ...context }),
+    });
+    client.close();
+    note(`${machine.name} is Ready`);
+  });
+  output.out(
+    `this machine is node ${machine.name} of cluster ${machine.cluster} after ${steps.elapsedSeconds} s\n`,
+  );
+  return 0;
+}
+
+function serverFlagsIn({ agent, port }: JoinFlags): string[] {
+  return [...(agent === false ? ['--no-agent'] : []), ...(port === undefined ? [] : ['--port'])];
+}
+
+/** The API servers that the node's kubeconfig names. */
+async function serversOf(home: MachineHome): Promise<string[]> {
+  const { server, servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'node')]);
+  return [server, ...servers];
+}
+
+async function tokenFrom({ token, tokenFile }: JoinFlags): Promise<JoinToken | undefined> {
+  if (token !== undefined) return readJoinToken(token);
+  if (tokenFile === undefined) return undefined;
+  try {
+    return readJoinToken((await readFile(tokenFile === '-' ? '/dev/stdin' : tokenFile, 'utf8')).trim());
+  } catch (error) {
+    throw new ApiError('BadRequest', `--token-file ${tokenFile}: ${messageOf(error)}`, {}, error);
+  }
+}
+
+/** Throws ApiError Conflict when the machine is a node already. */
+function newcomer(known: MachineRecord | undefined, invitation: Invitation | undefined): Invitation {
+  if ((!known || known.server) && invitation) return invitation;
+  throw new ApiError(
+    'Conflict',
+    `this machine is node ${known?.name} of cluster ${known?.cluster}: 'gantry leave' before it becomes a server`,
+  );
+}
+
+interface Preparation {
+  flags: JoinFlags;
+  invitation: Invitation | undefined;
+  /** Of the API server, if the user gave one. */
+  url: string | undefined;
+}
+
+async function prepare(
+  known: MachineRecord | undefined,
+  { flags, invitation, url }: Preparation,
+  { home, isRoot, installPackages }: MachineContext,
+): Promise<MachineRecord> {
+  const facts = await machineFacts();
+  // The facts leave out loopback addresses, which the node of a server on the same machine may use.
+  const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
+  const address = isLoopback ? known.address : url && (await addressTowards(url));
+  const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];
+  const cluster = invitation?.cluster ?? known?.cluster ?? '';
+  const machine = planNode(known, flags, { cluster, facts: { ...facts, addresses } });
+  parseFlags(agentArgs(home, machine, isRoot));
+  await installPackages(packagesOf(machine));
+  await createMachineHome(home);
+  return machine;
+}

@@ -1,0 +1,170 @@
+/**
+ * `gantry leave`: takes this machine out of its cluster, and everything of Gantry away from it again. Run again, it goes on
+ * where it was cut off: what the machine is, is forgotten last. The data of persistent volumes is deleted only with
+ * `--delete-volumes`.
+ */
+import { readdir, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Node, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { sleep } from '../../lib/clock.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { removeContext } from '../../client/access/kubeconfig-file.ts';
+import type { Client } from '../../client/client.ts';
+import { connect } from '../../client/http-client.ts';
+import { objectPath } from '../../client/resource-path.ts';
+import { destroyNode } from '../../nodeagent/destroy.ts';
+import {
+  persistentDirectoryIn,
+  recordDirectoryIn,
+  storedVolumes,
+  volumeLines,
+} from '../../nodeagent/volumes/stored-volumes.ts';
+import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
+import { endParts } from '../ended-parts.ts';
+import { signal } from '../host/process-identity.ts';
+import type { LeaveFlags } from '../options.ts';
+import { Steps } from '../steps.ts';
+import { readParts } from '../supervisor.ts';
+import { leaveStore, otherMembers } from './leave-store.ts';
+import type { MachineContext } from './machine-context.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
+import { agentPart } from './machine-parts.ts';
+import { endUnit, usesSystemd } from './started-machine.ts';
+
+const deadlineMs = 5000;
+const pollMs = 200;
+/** For containers that still run and whose volumes are kept. */
+const containerGraceMs = 5000;
+const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
+
+export async function leaveCluster(flags: LeaveFlags, context: MachineContext): Promise<number> {
+  const { home, clock, output } = context;
+  if (flags.keepVolumes && flags.deleteVolumes)
+    throw new ApiError(
+      'BadRequest',
+      '--keep-volumes and --delete-volumes contradict each other; give one of them',
+    );
+  const machine = await readMachine(home);
+  const volumes = await storedVolumes(home.nodeRoot);
+  if (!machine) {
+    output.out(`this machine is in no cluster: there is no ${home.recordFile}\n`);
+    if (volumes.length > 0 && flags.deleteVolumes) {
+      for (const directory of volumeDirectories(home)) await removeFiles(directory);
+      for (const directory of [home.nodeRoot, home.data]) await rmdir(directory).catch(() => undefined);
+      output.out(`The data of these volumes was deleted:\n${volumeLines(volumes)}`);
+    }
+    return 0;
+  }
+  const timeoutMs = parseDuration(flags.timeout, '--timeout');
+  const others = await otherMembers(home, machine).catch((error: unknown) => {
+    if (!flags.force) throw error;
+    return [];
+  });
+  if (machine.server && others.length === 0 && !flags.force)
+    throw new ApiError(
+      'Conflict',
+      `this machine has the only server of cluster ${machine.cluster}: the cluster ends with it, and its store is deleted; --force does it`,
+    );
+  if (volumes.length > 0 && !flags.force && !flags.keepVolumes && !flags.deleteVolumes)
+    throw new ApiError(
+      'Conflict',
+      `this machine holds the only copy of these volumes, and their claims become Lost when it leaves:\n${volumeLines(volumes)}pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it`,
+    );
+  const steps = new Steps(3, output, clock);
+  await steps.run('leave the cluster', async (note) => {
+    const ends = machine.server && others.length === 0;
+    note(ends ? 'which ends' : await takeLeave(machine, timeoutMs, context));
+    if (others.length > 0) await leaveStore(machine, others, context);
+  });
+  await steps.run('end processes and containers', async (note) => {
+    if (usesSystemd(home)) await endUnit();
+    note(await endParts(home, clock));
+    const places = {
+      rootDirectory: home.nodeRoot,
+      runDirectory: home.nodeRun,
+      isOnMachineNetwork: context.isRoot,
+    };
+    const graceMs = volumes.length > 0 && !flags.deleteVolumes ? containerGraceMs : 0;
+    await destroyNode({ ...places, graceMs, cgroupParent: `/gantry/${machine.name}` });
+  });
+  // Tasks may have written to a volume until now.
+  const kept = flags.deleteVolumes ? [] : await storedVolumes(home.nodeRoot);
+  await steps.run('remove the data', async (note) => {
+    for (const file of machine.kubeconfigs ?? [])
+      await removeContext(file, context.contextOf(machine.cluster));
+    await removeMachineFiles(home, { keepsVolumes: kept.length > 0 });
+    note(`${home.config}, ${home.data}`);
+  });
+  if (kept.length > 0)
+    output.out(
+      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join the same cluster under the name ${machine.name}.\nTo delete it, run this command again with --delete-volumes.\n`,
+    );
+  return 0;
+}
+
+/** As the node itself, which may end its own tasks and give up its name. Says what became of it. */
+async function takeLeave(
+  machine: MachineRecord,
+  timeoutMs: number,
+  context: MachineContext,
+): Promise<string> {
+  const { home } = context;
+  const { name } = machine;
+  if (machine.server?.member?.isRemoved)
+    return `unless another machine has taken the name, 'gantry remove node/${name}' removes the node`;
+  try {
+    const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
+    try {
+      await endTasks(client, { machine, timeoutMs }, context);
+      await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
+      return `node ${name} is removed`;
+    } finally {
+      client.close();
+    }
+  } catch (error) {
+    if (hasReason(error, 'Unauthorized', 'NotFound')) return `node ${name} was removed already`;
+    return `${messageOf(error)}; 'gantry remove node/${name}' tells the cluster later`;
+  }
+}
+
+/** As when the machine is switched off: in order, each with its time, and replaced elsewhere. */
+async function endTasks(
+  client: Client,
+  { machine, timeoutMs }: { machine: MachineRecord; timeoutMs: number },
+  { home, clock }: MachineContext,
+): Promise<void> {
+  const agent = (await readParts(home)).parts[agentPart(machine)];
+  if (!agent || !signal(agent, 'SIGPWR')) return;
+  const endMs = clock.monotonicMs() + timeoutMs;
+  const isRunning = async (): Promise<boolean> => {
+    const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${machine.name}` });
+    return items.some(({ status }) => !isTerminal(status.phase));
+  };
+  while (clock.monotonicMs() < endMs && (await isRunning())) await sleep(clock, pollMs);
+}
+
+const volumeDirectories = ({ nodeRoot }: MachineHome): string[] => [
+  persistentDirectoryIn(nodeRoot),
+  recordDirectoryIn(nodeRoot),
+];
+
+async function removeMachineFiles(
+  home: MachineHome,
+  { keepsVolumes }: { keepsVolumes: boolean },
+): Promise<void> {
+  const ofNode = keepsVolumes
+    ? (await readdir(home.nodeRoot))
+        .map((name) => join(home.nodeRoot, name))
+        .filter((path) => !volumeDirectories(home).includes(path))
+    : [home.nodeRoot];
+  // Drafts of a write that was cut off carry the file's name.
+  const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
+  const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
+  await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));
+  await removeFiles(home.recordFile);
+  // Somebody may keep other things there.
+  for (const directory of [home.config, home.data, home.run]) await rmdir(directory).catch(() => undefined);
+}

@@ -1,0 +1,166 @@
+/** The processes of one machine of a cluster: their command lines, from machine.json. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { defaultServiceCidr } from '../../api/server/upkeep/kubernetes-service-names.ts';
+import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
+import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { apiServerSettingsArgs } from '../api-server-settings.ts';
+import { memberArgs } from '../etcd/store-member.ts';
+import { type Installation, type Part, type Program, processOf } from '../local/parts.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
+
+export interface PartsSetting {
+  installation: Installation;
+  isRoot: boolean;
+  /** Whether they write to files of their own, and not where their supervisor does. */
+  hasLogs: boolean;
+}
+
+/** Where its processes are started from. */
+export function installationOf(machine: MachineRecord | undefined, own: Installation): Installation {
+  return machine?.release === undefined ? own : { ...own, dist: join(machine.release, 'dist') };
+}
+
+/** What its processes need of the system: sets of cluster/system-packages.sh. */
+export function packagesOf({ agent, server }: MachineRecord): string[] {
+  return [...(agent && agent.driver !== 'unconfined' ? ['node'] : []), ...(server?.member ? ['etcd'] : [])];
+}
+
+/** In the order they are started. */
+export function machineParts(
+  home: MachineHome,
+  machine: MachineRecord,
+  { installation: own, isRoot, hasLogs }: PartsSetting,
+): Part[] {
+  const installation = installationOf(machine, own);
+  const toPart = (program: Program): Part => processOf(installation, program);
+  const server = machine.server?.member?.isRemoved
+    ? []
+    : [...storeMember(home, machine), ...serverPrograms(home, machine).map(toPart)];
+  return [...server, ...agentPrograms(home, machine, isRoot).map(toPart)].map((part) => ({
+    ...part,
+    ...(hasLogs ? { logFile: join(home.logs, `${part.name}.log`) } : {}),
+  }));
+}
+
+function storeMember(home: MachineHome, { name, address, server }: MachineRecord): Part[] {
+  if (!server?.member) return [];
+  const { joining } = server.member;
+  const args = memberArgs({ name, address }, { directory: home.store, pki: home.storePki, joining });
+  return [{ name: 'etcd', command: 'etcd', args }];
+}
+
+/**
+ * The files of the CA that a server signs with, without their ending. The first server signs with the root until a rotation
+ * gives it an intermediate CA like the others.
+ */
+export function authorityIn(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
+  return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');
+}
+
+/** With addresses of both IP families, or of IPv6 alone, tasks and services of the cluster have the same. */
+const ranges = {
+  4: { tasks: usualClusterRange.clusterCidr, services: defaultServiceCidr },
+  6: { tasks: 'fd67:616e:7472::/49', services: 'fd67:616e:7472:ffff::/112' },
+} as const;
+
+export function rangesOf(machine: Pick<MachineRecord, 'address' | 'secondAddress'>): {
+  tasks: string;
+  services: string;
+} {
+  const own = allAddresses(machine).map((address) => ranges[familyWords(address).family]);
+  return {
+    tasks: own.map(({ tasks }) => tasks).join(','),
+    services: own.map(({ services }) => services).join(','),
+  };
+}
+
+function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
+  const { name: machine, address, server } = record;
+  if (!server) return [];
+  const { tasks, services } = rangesOf(record);
+  // The same over restarts, so that a new process leads at once instead of waiting for the lease of the one before.
+  const elected = (name: string): string[] => [
+    ...['--kubeconfig', kubeconfigIn(home, name)],
+    ...['--identity', `${name}-on-${machine}`],
+  ];
+  const signingFor = (whose: string, directory: string): string[] => [
+    ...[`--${whose}-signing-cert-file`, `${authorityIn(directory, server)}.crt`],
+    ...[`--${whose}-signing-key-file`, `${authorityIn(directory, server)}.key`],
+  ];
+  const signing = [
+    ...signingFor('cluster', home.pki),
+    ...(server.member ? signingFor('store', home.storePki) : []),
+  ];
+  const dashboardSocket = join(home.run, 'dashboard.sock');
+  const apiServer = [
+    ...['--store', server.store],
+    ...['--bind', '127.0.0.1', '--bind', address],
+    ...['--port', String(server.port)],
+    ...['--advertise-address', address],
+    ...(services === defaultServiceCidr ? [] : ['--service-cidr', services]),
+    ...['--pki-dir', home.pki],
+    ...['--audit-log', join(home.logs, 'audit.log')],
+    ...apiServerSettingsArgs(server),
+    ...['--dashboard-socket', dashboardSocket],
+  ];
+  return [
+    {
+      name: 'apiserver',
+      entry: 'api/server/main.js',
+      args: apiServer,
+      ...(server.member ? { env: { GANTRY_ETCD_DATA_DIR: home.store } } : {}),
+      memoryMb: 2048,
+    },
+    {
+      name: 'controllers',
+      entry: 'controllers/main.js',
+      args: [
+        ...elected('controllers'),
+        ...signing,
+        ...(tasks === usualClusterRange.clusterCidr ? [] : ['--cluster-cidr', tasks]),
+      ],
+      memoryMb: 1024,
+    },
+    { name: 'scheduler', entry: 'scheduler/main.js', args: elected('scheduler'), memoryMb: 1024 },
+    {
+      name: 'dashboard',
+      entry: 'cluster/dashboard/main.js',
+      args: [
+        ...['--server', `https://127.0.0.1:${server.port}`],
+        ...['--ca-file', join(home.pki, 'ca.crt')],
+        ...['--socket', dashboardSocket],
+      ],
+      memoryMb: 768,
+    },
+  ];
+}
+
+function agentPrograms(home: MachineHome, machine: MachineRecord, isRoot: boolean): Program[] {
+  if (!machine.agent) return [];
+  const args = agentArgs(home, machine, isRoot);
+  return [{ name: agentPart(machine), entry: 'nodeagent/main.js', args, memoryMb: 256 }];
+}
+
+export const agentPart = ({ name }: Pick<MachineRecord, 'name'>): string => `node-${name}`;
+
+export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boolean): string[] {
+  const { cluster, name, server, agent } = machine;
+  return [
+    ...['--kubeconfig', kubeconfigIn(home, 'node')],
+    ...['--pki-dir', home.pki],
+    // A server signs for its own node.
+    ...(server ? [] : ['--rotate-certificates']),
+    ...['--name', name],
+    ...['--address', allAddresses(machine).join(','), '--port', '10250'],
+    ...['--cell', cluster],
+    ...['--root-dir', home.nodeRoot],
+    ...['--run-dir', home.nodeRun],
+    ...['--machine', [home.config, home.data, home.run].join(',')],
+    ...['--driver', agent?.driver ?? 'auto'],
+    ...(isRoot ? ['--task-cidr', 'auto'] : ['--dns-port', '0', '--service-proxy', 'none']),
+    // The last one counts.
+    ...(agent?.flags ?? []).map((flag) => `--${flag}`),
+  ];
+}

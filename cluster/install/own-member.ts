@@ -1,0 +1,69 @@
+/** What `gantry server` does about this server's etcd member, before and after it starts the processes. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { recoveryAdvice } from '../../api/kinds/nodes/control-plane.ts';
+import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { diskShortage } from '../../api/store/etcd-disk.ts';
+import { hasQuorum, membersOf } from '../../api/store/etcd-members.ts';
+import type { Client } from '../../client/client.ts';
+import { updatePeerUrl } from '../etcd/membership.ts';
+import { addressIn, endpointsInUrl, localEndpoint, storeUrl } from '../etcd/store-member.ts';
+import { PartFailure } from '../readiness.ts';
+import { type OnMachine, withEtcd } from './etcd-access.ts';
+import type { MachineHome, MachineRecord } from './machine-home.ts';
+import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
+import { forgetMember, storeDirectory, tellMember } from './store-directory.ts';
+
+/** A new store URL restarts the API server, so it changes only when it names an endpoint that is no longer a member. */
+export async function withCurrentPeers(machine: MachineRecord, home: MachineHome): Promise<MachineRecord> {
+  const { server } = machine;
+  const saved = await readSavedMembers(home);
+  if (!server?.member || !saved) return machine;
+  const current = endpointsOf(saved.peers);
+  const [, ...listed] = endpointsInUrl(server.store);
+  if (listed.every((endpoint) => current.includes(endpoint))) return machine;
+  const peers = current.map((endpoint) => ({ address: addressIn(endpoint) }));
+  return { ...machine, server: { ...server, store: storeUrl([machine, ...peers], home.storePki) } };
+}
+
+/** Tells etcd and the list of servers where this member is, and drops servers from the list that etcd does not have. */
+export async function announceMember(
+  client: Client,
+  machine: MachineRecord,
+  context: OnMachine,
+): Promise<void> {
+  if (!machine.server?.member) return;
+  const endpoints = endpointsInUrl(machine.server.store);
+  await tellMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
+  // In this order: a server that joins meanwhile is a member before it is listed.
+  const listed = (await storeDirectory(client)).members;
+  const members = await withEtcd(context, endpoints, async (etcd) => {
+    await updatePeerUrl(etcd, machine, context.clock);
+    return membersOf(etcd);
+  });
+  for (const { name, address } of listed) {
+    // A member has no name until it has started.
+    const isMember = members.some((each) =>
+      each.name === '' ? addressIn(each.peerUrl) === address : each.name === name,
+    );
+    if (!isMember) await forgetMember(client, name);
+  }
+  await saveMembers(context, endpoints);
+}
+
+/** Adds the likely cause to the error of a server that did not become ready. */
+export async function explainFailure(
+  error: unknown,
+  machine: MachineRecord,
+  context: OnMachine,
+): Promise<never> {
+  if (!machine.server?.member || !(error instanceof ApiError)) throw error;
+  const hasPeers = (await readSavedMembers(context.home))?.peers.length !== 0;
+  const isStuck = hasPeers && !(await withEtcd(context, [localEndpoint], hasQuorum));
+  const cause =
+    diskShortage(context.home.store) ??
+    (isStuck && `etcd has no quorum: run 'gantry server' on the other servers; ${recoveryAdvice}`);
+  if (!cause) throw error;
+  const logTail = error instanceof PartFailure ? error.logTail : '';
+  throw new PartFailure('etcd', `${messageOf(error).trimEnd()}\n${cause}`, logTail);
+}

@@ -1,0 +1,177 @@
+/**
+ * What this machine is to be: from what it is already, the flags of a command, and what its network says. Pure. What is not
+ * said again stays as it was.
+ */
+
+import { isIP } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
+import type { Service } from '../../api/kinds/resources.ts';
+import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { canonicalAddress, familyNames, familyOf } from '../../lib/ip-address.ts';
+import { dnsLabelError } from '../../api/meta/names.ts';
+import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { planApiServer } from '../api-server-settings.ts';
+import { addressIn, endpointsInUrl, storeUrl } from '../etcd/store-member.ts';
+import type { MachineFlags, ServerFlags } from '../options.ts';
+import { usualClusterName } from './cluster-name.ts';
+import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
+
+export interface MachineFacts {
+  hostName: string;
+  /** Addresses of this machine that others may reach: those of IPv4 first, and of these the one with the default route. */
+  addresses: readonly string[];
+  /** Whether it can have a member of the store that several servers share: etcd is there, or may be installed. */
+  canHaveMember?: boolean;
+}
+
+export const usualServerPort = 6443;
+
+/** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
+export function planServer(
+  known: MachineRecord | undefined,
+  options: ServerFlags,
+  { home, facts }: { home: MachineHome; facts: MachineFacts },
+): MachineRecord {
+  if (known && !known.server)
+    throw new ApiError(
+      'Conflict',
+      `this machine is node ${known.name} of cluster ${known.cluster}: 'gantry leave' takes it out of that first`,
+    );
+  const cluster = options.name ?? known?.cluster ?? usualClusterName;
+  refuse('--name', dnsLabelError(cluster, 40));
+  if (known && known.cluster !== cluster)
+    throw new ApiError('Conflict', `this machine is a server of cluster ${known.cluster}, not of ${cluster}`);
+  const names = options.tlsSan ?? known?.server?.names ?? [];
+  for (const name of names) if (isIP(name) === 0) refuse('--tls-san', hostNameError(name));
+  const port = options.port === undefined ? (known?.server?.port ?? usualServerPort) : portOf(options.port);
+  const own = planMachine(known, options, facts);
+  const { port: _port, names: _names, ...keeping } = known?.server ?? firstStore(home, own.place, facts);
+  const moved = keeping.member ? { store: withOwnEndpoint(keeping.store, own.place, home) } : {};
+  const kept = options.store === undefined ? { ...keeping, ...moved } : { store: options.store };
+  const hasAgent = options.agent ?? (known ? known.agent !== undefined : true);
+  return {
+    cluster,
+    ...own.place,
+    server: { port, names, ...kept, ...planApiServer(options, known?.server) },
+    ...(hasAgent ? { agent: own.agent } : {}),
+    ...(known?.release ? { release: known.release } : {}),
+    ...(known?.kubeconfigs ? { kubeconfigs: known.kubeconfigs } : {}),
+  };
+}
+
+/**
+ * All servers of a cluster allot addresses from the same ranges, and who asks for no family gets the first. `service`: the API's own.
+ * Throws ApiError Conflict.
+ */
+export function refuseOtherFamilies(
+  { metadata: { annotations = {} }, spec }: Pick<Service, 'metadata' | 'spec'>,
+  machine: Pick<MachineRecord, 'address' | 'secondAddress'>,
+): void {
+  const ranges = { IPv4: annotations[serviceRangeAnnotation], IPv6: annotations[ipv6RangeAnnotation] };
+  const present = (['IPv4', 'IPv6'] as const).filter((family) => ranges[family]);
+  const first = present.filter((family) => family === (spec.ipFamilies?.[0] ?? 'IPv4'));
+  const families = [...new Set([...first, ...present])];
+  const own = allAddresses(machine).map((address) => familyNames[familyWords(address).family]);
+  if (families.length > 0 && !isDeepStrictEqual(families, own))
+    throw new ApiError(
+      'Conflict',
+      `the cluster has addresses of ${families.join(' and ')}: say one of each that this machine has with --address, in this order`,
+    );
+}
+
+/** The first endpoint of a store URL is the member of this machine. */
+function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home: MachineHome): string {
+  const [, ...others] = endpointsInUrl(url).map((endpoint) => ({ address: addressIn(endpoint) }));
+  return storeUrl([own, ...others], home.storePki);
+}
+
+type StoreRecord = Omit<ServerRecord, 'port' | 'names'>;
+
+/** One that other servers can join, where the machine can have that. */
+function firstStore(
+  home: MachineHome,
+  place: Pick<MachineRecord, 'name' | 'address'>,
+  { canHaveMember }: MachineFacts,
+): StoreRecord & Partial<ServerRecord> {
+  return canHaveMember
+    ? { store: storeUrl([place], home.storePki), member: {} }
+    : { store: `embedded:${home.store}` };
+}
+
+/** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
+export function planNode(
+  known: MachineRecord | undefined,
+  options: MachineFlags,
+  { cluster, facts }: { cluster: string; facts: MachineFacts },
+): MachineRecord {
+  const { place, agent } = planMachine(known, options, facts);
+  return { cluster, ...place, agent, ...(known?.release ? { release: known.release } : {}) };
+}
+
+interface PlannedMachine {
+  place: Pick<MachineRecord, 'name' | 'address' | 'secondAddress'>;
+  agent: AgentRecord;
+}
+
+/** Throws ApiError BadRequest, naming the flag that is wrong. */
+function planMachine(
+  known: MachineRecord | undefined,
+  options: MachineFlags,
+  { hostName, addresses }: MachineFacts,
+): PlannedMachine {
+  const name = options.nodeName ?? known?.name ?? hostName.toLowerCase();
+  refuse(`--node-name ${JSON.stringify(name)}`, dnsLabelError(name));
+  if (known && known.name !== name)
+    throw new ApiError(
+      'Conflict',
+      `this machine is ${known.name}: 'gantry leave' before it gets another name`,
+    );
+  const agent = {
+    driver: options.driver ?? known?.agent?.driver ?? 'auto',
+    flags: options.agentFlag ?? known?.agent?.flags ?? [],
+  };
+  const given = options.address?.split(',').map((each) => canonicalAddress(each.trim()));
+  const wanted = given ?? (known && allAddresses(known));
+  const gone = given ? undefined : wanted?.find((address) => !addresses.includes(address));
+  if (gone !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `this machine no longer has the address ${gone}: give the new one with --address (it has ${addresses.join(', ') || 'none'})`,
+    );
+  const [address = '', secondAddress] = addressesOf(wanted, addresses);
+  return { place: { name, address, ...(secondAddress === undefined ? {} : { secondAddress }) }, agent };
+}
+
+/** One, or one of each IP family. */
+function addressesOf(wanted: readonly string[] | undefined, addresses: readonly string[]): readonly string[] {
+  const own = addresses.join(', ') || 'none';
+  const [first] = addresses;
+  if (wanted === undefined) {
+    if (first !== undefined) return [first];
+    throw new ApiError('BadRequest', 'this machine has no IP address that others could reach: give it one');
+  }
+  const families = wanted.map(familyOf);
+  if (families.includes(undefined) || new Set(families).size < wanted.length)
+    refuse('--address', `must be an IP address, or one of each family, not ${JSON.stringify(wanted.join())}`);
+  const foreign = wanted.find((address) => !addresses.includes(address));
+  if (foreign !== undefined) refuse('--address', `${foreign} is not of this machine, which has ${own}`);
+  return wanted;
+}
+
+function portOf(text: string): number {
+  const port = Number(text);
+  if (!Number.isInteger(port) || port < 1 || port > 65535)
+    refuse('--port', `must be a number from 1 to 65535, not ${JSON.stringify(text)}`);
+  return port;
+}
+
+function hostNameError(name: string): string | undefined {
+  const isName =
+    name.length <= 253 && name.split('.').every((part) => dnsLabelError(part.toLowerCase()) === undefined);
+  return isName ? undefined : `${JSON.stringify(name)} is neither a name nor an address`;
+}
+
+function refuse(flag: string, problem: string | undefined): void {
+  if (problem !== undefined) throw new ApiError('BadRequest', `${flag} ${problem}`);
+}

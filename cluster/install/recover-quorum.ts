@@ -1,0 +1,226 @@
+/**
+ * `gantry server --recover-quorum`: makes this server the only etcd member, with the data it has.
+ *
+ *   check that no quorum is possible → stop the processes → copy the data → write recovery.json
+ *   → run etcd once with --force-new-cluster → start the server as usual → delete recovery.json
+ *
+ * Invariant: etcd's data is unchanged until recovery.json exists, and every step after that can be repeated.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { cp, open, readdir, rename, rm } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { sleep } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { compactTimestamp } from '../../api/meta/object-meta.ts';
+import { noteKey, readMoveNote } from '../../api/store/continued-store.ts';
+import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
+import { openStore } from '../../api/store/open-store.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { readJson, writeJson } from '../local/cluster-home.ts';
+import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
+import {
+  addressIn,
+  clientEndpoint,
+  endpointsInUrl,
+  localEndpoint,
+  memberArgs,
+  peerUrl,
+  storeUrl,
+} from '../etcd/store-member.ts';
+import { Steps } from '../steps.ts';
+import { type OnMachine, withEtcd } from './etcd-access.ts';
+import type { MachineContext } from './machine-context.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import { readSavedMembers, saveMembers } from './saved-members.ts';
+import { stopMachine } from './started-machine.ts';
+
+/** recovery.json */
+export interface Recovery {
+  /** The directory with etcd's data from before. */
+  copy: string;
+  /** The members that the recovery removes. */
+  lost: string[];
+}
+
+const pollMs = 100;
+const connectMs = 2000;
+/** etcd replays its log before it serves. */
+const startMs = 300_000;
+/** More revisions than the lost members can have been ahead. */
+const revisionGap = 1_000_000_000;
+
+const fileIn = (home: MachineHome): string => join(home.store, 'recovery.json');
+
+export const isRecovering = (home: MachineHome): boolean => existsSync(fileIn(home));
+export const finishRecovery = (home: MachineHome): Promise<void> => rm(fileIn(home), { force: true });
+
+/** Leaves the machine stopped, with etcd's data ready for a start as the only member. Throws ApiError Conflict. */
+export async function recoverQuorum(machine: MachineRecord, context: MachineContext): Promise<Recovery> {
+  const { home, clock, output } = context;
+  if (!machine.server?.member || !existsSync(join(home.store, 'member')))
+    throw new ApiError(
+      'Conflict',
+      `this machine has no etcd data in ${home.store}: run '${recoverCommand}' on a surviving server, or restore a backup onto a new cluster`,
+    );
+  const begun = await readJson<Recovery>(fileIn(home));
+  const steps = new Steps(4, output, clock);
+  const lost = await steps.run('check the quorum', async (note) => {
+    const names = await checkQuorumIsLost(machine, begun, context);
+    note(begun ? 'continuing an interrupted recovery' : `lost; removing ${names.join(', ') || 'no members'}`);
+    return names;
+  });
+  await steps.run('stop this server', async (note) => {
+    await stopMachine(home, clock);
+    note('tasks keep running');
+  });
+  const recovery = await steps.run("copy etcd's data", async (note) => {
+    const copy = begun?.copy ?? (await copyData(context));
+    await writeJson(fileIn(home), { copy, lost });
+    note(copy);
+    return { copy, lost };
+  });
+  await steps.run('make this the only member', () => forceNewCluster(machine, recovery, context));
+  return recovery;
+}
+
+/** Resolves with the names of the other members. */
+async function checkQuorumIsLost(
+  machine: MachineRecord,
+  begun: Recovery | undefined,
+  context: OnMachine,
+): Promise<string[]> {
+  const saved = await readSavedMembers(context.home);
+  const members = saved?.peers ?? (await guessPeers(machine, context.home));
+  const local = { name: machine.name, isLearner: saved?.own.isLearner ?? false, endpoint: localEndpoint };
+  const [own, peers] = await Promise.all([
+    examine(local, context),
+    Promise.all(members.map((member) => examinePeer(member, context))),
+  ]);
+  // The data may be changed already, so the recovery goes on unless this member is part of a working cluster again.
+  if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
+  const refusal = recoveryRefusal(own, peers);
+  if (refusal === undefined) return peers.map(({ name }) => name);
+  await finishRecovery(context.home);
+  throw new ApiError('Conflict', refusal);
+}
+
+type Candidate = Omit<KnownMember, 'id'>;
+
+/** A server of an earlier version has saved no members. */
+async function guessPeers({ address, server }: MachineRecord, home: MachineHome): Promise<Candidate[]> {
+  const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'controllers')]);
+  const addresses = new Set([...endpointsInUrl(server?.store ?? ''), ...servers].map(addressIn));
+  return [...addresses]
+    .filter((other) => other !== address)
+    .map((other) => ({ name: other, address: other }))
+    .map((peer) => ({ ...peer, peerUrl: peerUrl(peer), endpoint: clientEndpoint(peer), isLearner: false }));
+}
+
+async function examine(member: Omit<Candidate, 'peerUrl'>, context: OnMachine): Promise<Survivor> {
+  const { name, isLearner, endpoint } = member;
+  if (endpoint === undefined) return { name, isLearner, hasQuorum: false, raftIndex: undefined };
+  return withEtcd(context, [endpoint], async (etcd) => {
+    const [status, isServing] = await Promise.all([statusAt(etcd, endpoint), hasQuorum(etcd)]);
+    return { name, isLearner, hasQuorum: isServing, raftIndex: status?.raftIndex };
+  });
+}
+
+async function examinePeer(member: Candidate, context: OnMachine): Promise<Peer> {
+  const [state, isRunning] = await Promise.all([examine(member, context), isListening(member.peerUrl)]);
+  return { ...state, name: member.name || member.peerUrl, isRunning };
+}
+
+async function isListening(url: string): Promise<boolean> {
+  const socket = connect({ host: addressIn(url), port: Number(new URL(url).port), timeout: connectMs });
+  socket.once('timeout', () => socket.destroy(new Error('timeout')));
+  return once(socket, 'connect')
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+}
+
+/** A name beside etcd's data directory, such as `store.before-recovery-20260102T030405Z`. */
+export function besideStore({ home, clock }: OnMachine, label: string): string {
+  return `${home.store}.${label}-${compactTimestamp(clock.now())}`;
+}
+
+/** The copy gets its name only when it is complete and on the disk. */
+async function copyData(context: OnMachine): Promise<string> {
+  const { store } = context.home;
+  const [draft, copy] = [`${store}.partial-copy`, besideStore(context, 'before-recovery')];
+  try {
+    await rm(draft, { recursive: true, force: true });
+    await cp(store, draft, { recursive: true });
+    for (const name of await readdir(draft, { recursive: true })) {
+      const file = await open(join(draft, name));
+      await file.sync().finally(() => file.close());
+    }
+    await rename(draft, copy);
+    return copy;
+  } catch (error) {
+    await rm(draft, { recursive: true, force: true });
+    const message = `cannot copy ${store}: ${messageOf(error)}. The data is unchanged; fix this and run the command again`;
+    throw new ApiError('InsufficientStorage', message, {}, error);
+  }
+}
+
+/** On the loopback interface only, so that no other server uses the data before it is ready. */
+async function forceNewCluster(
+  { name }: MachineRecord,
+  { copy }: Recovery,
+  context: OnMachine,
+): Promise<void> {
+  const { home, clock } = context;
+  const member = { name, address: '127.0.0.1' };
+  const args = memberArgs(member, { directory: home.store, pki: home.storePki, forceNewCluster: true });
+  const logFile = join(home.logs, 'etcd.log');
+  const log = openSync(logFile, 'a');
+  // It ends with this command, even if that is killed.
+  const etcd = spawn('setpriv', ['--pdeathsig', 'KILL', 'etcd', ...args], { stdio: ['ignore', log, log] });
+  closeSync(log);
+  let hasEnded = false;
+  const ended = once(etcd, 'exit')
+    .catch(() => undefined)
+    .then(() => {
+      hasEnded = true;
+    });
+  try {
+    const deadlineMs = clock.monotonicMs() + startMs;
+    while (!(await withEtcd(context, [localEndpoint], hasQuorum))) {
+      if (hasEnded || clock.monotonicMs() > deadlineMs)
+        throw new ApiError(
+          'ServiceUnavailable',
+          `etcd does not start as the only member: see ${logFile}. Its earlier data is in ${copy}`,
+        );
+      await sleep(clock, pollMs);
+    }
+    await skipRevisions(storeUrl([member], home.storePki), context);
+    await saveMembers(context);
+  } finally {
+    etcd.kill('SIGTERM');
+    await ended;
+  }
+}
+
+/**
+ * Clients may have seen revisions that only the lost members had. As after `gantry store move`, the API servers add an
+ * offset to etcd's revisions from now on, so that every earlier watch expires and no resourceVersion is used twice.
+ */
+async function skipRevisions(url: string, { clock }: OnMachine): Promise<void> {
+  const store = await openStore(url, { clock, logger: silentLogger, isMoveTarget: true });
+  try {
+    const offset = (await readMoveNote(store))?.revision ?? 0;
+    const revision = offset + (await store.status()).revision + revisionGap;
+    const value = Buffer.from(JSON.stringify({ revision, isComplete: true }));
+    await store.transact({ compares: [], operations: [{ type: 'put', key: noteKey, value }] });
+  } finally {
+    await store.close();
+  }
+}

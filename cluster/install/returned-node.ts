@@ -1,0 +1,27 @@
+/** A node that somebody deleted or removed: its agent stays out until it is started anew, which these commands ask for. */
+import { Node } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Client } from '../../client/client.ts';
+import { terminate } from '../host/process-identity.ts';
+import type { PartsRecord } from '../supervisor.ts';
+import type { MachineRecord } from './machine-home.ts';
+import { agentPart } from './machine-parts.ts';
+
+const graceMs = 10_000;
+
+/** `before`: what ran when the command began. The supervisor starts the agent again. */
+export async function bringBackNode(
+  client: Pick<Client, 'get'>,
+  machine: MachineRecord,
+  { before, clock }: { before: PartsRecord; clock: Clock },
+): Promise<void> {
+  const agent = before.parts[agentPart(machine)];
+  if (!agent || !machine.agent) return;
+  try {
+    await client.get(Node, { name: machine.name });
+  } catch (error) {
+    if (!hasReason(error, 'NotFound')) throw error;
+    await terminate(agent, graceMs, clock);
+  }
+}

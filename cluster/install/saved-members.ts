@@ -1,0 +1,85 @@
+/**
+ * The etcd members as this server last saw them, saved beside etcd's data. etcd serves no clients when it starts
+ * without a quorum, or after its removal, which is when the list is needed.
+ *
+ * Invariant: once a server has learned that its member was removed, it never starts that member again. Otherwise two
+ * removed members could form a second cluster as soon as the real one is out of their reach.
+ */
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
+import { hasQuorum, type KnownMember, membersOf, statusAt } from '../../api/store/etcd-members.ts';
+import { readJson, writeJson } from '../local/cluster-home.ts';
+import { endpointsInUrl, localEndpoint } from '../etcd/store-member.ts';
+import { type OnMachine, withEtcd } from './etcd-access.ts';
+import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
+
+export interface SavedMembers {
+  own: KnownMember;
+  peers: KnownMember[];
+}
+
+const fileIn = (home: MachineHome): string => join(home.store, 'members.json');
+
+export const readSavedMembers = (home: MachineHome): Promise<SavedMembers | undefined> =>
+  readJson<SavedMembers>(fileIn(home));
+
+export const endpointsOf = (members: readonly KnownMember[]): string[] =>
+  members.flatMap(({ endpoint }) => endpoint ?? []);
+
+/** Resolves with whether the local member responds and has a leader. A learner lists no members, so `others` are asked next. */
+export function saveMembers(context: OnMachine, others: readonly string[] = []): Promise<boolean> {
+  return withEtcd(context, [localEndpoint, ...others], async (etcd) => {
+    const status = await statusAt(etcd, localEndpoint);
+    if (!status) return false;
+    const members = await membersOf(etcd).catch(() => []);
+    const own = members.find(({ id }) => id === status.id);
+    const saved = own && { own, peers: members.filter((member) => member !== own) };
+    if (saved && !isDeepStrictEqual(saved, await readSavedMembers(context.home)))
+      await writeJson(fileIn(context.home), saved);
+    return status.hasLeader;
+  });
+}
+
+/** Saves the members, or notes in machine.json that this one was removed. Resolves with true if it was. */
+export async function checkMembership(context: OnMachine): Promise<boolean> {
+  const { home } = context;
+  const machine = await readMachine(home);
+  if (!machine?.server?.member) return false;
+  if (machine.server.member.isRemoved) return true;
+  const saved = await readSavedMembers(home);
+  const others = saved ? endpointsOf(saved.peers) : endpointsInUrl(machine.server.store);
+  if ((await saveMembers(context, others)) || !saved) return false;
+  const answers = saved.peers.map(({ id, endpoint }) =>
+    endpoint === undefined
+      ? false
+      : withEtcd(context, [endpoint], (etcd) => hasRemoved(etcd, { peer: id, own: saved.own.id })),
+  );
+  if (!(await Promise.all(answers)).includes(true)) return false;
+  // A command may have changed it while the peers were asked.
+  const current = await readMachine(home);
+  if (!current?.server?.member || (await readSavedMembers(home))?.own.id !== saved.own.id) return false;
+  await writeJson(home.recordFile, {
+    ...current,
+    server: { ...current.server, member: { isRemoved: true } },
+  });
+  return true;
+}
+
+/** Only a known peer that is up to date with a quorum is believed. */
+async function hasRemoved(
+  etcd: EtcdEndpoints,
+  { peer, own }: { peer: string; own: string },
+): Promise<boolean> {
+  if (!(await hasQuorum(etcd))) return false;
+  const ids = (await membersOf(etcd).catch(() => [])).map(({ id }) => id);
+  return ids.includes(peer) && !ids.includes(own);
+}
+
+export function removedError({ name, cluster }: MachineRecord): ApiError {
+  return new ApiError(
+    'Conflict',
+    `server ${name} was removed from the etcd of cluster ${cluster}, and its data is out of date. To make it a server again, run 'gantry token create --server' on a current server and the printed command here`,
+  );
+}

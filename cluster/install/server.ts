@@ -1,0 +1,183 @@
+/**
+ * `gantry server`: makes this machine the first of a cluster: store, API server, controllers, scheduler, and a node unless
+ * told otherwise. Run again, it goes on where it was cut off, and leaves alone what is well.
+ */
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
+import { diskShortage } from '../../api/store/etcd-disk.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { mergeContext } from '../../client/access/kubeconfig-file.ts';
+import { connect } from '../../client/http-client.ts';
+import { parseFlags } from '../../nodeagent/flags.ts';
+import { checkApiServerSettings } from '../api-server-settings.ts';
+import { writeJson } from '../local/cluster-home.ts';
+import { isPortFree } from '../host/ports.ts';
+import { isAlive } from '../host/process-identity.ts';
+import type { ServerFlags } from '../options.ts';
+import { waitForApiServer, waitForNodes } from '../readiness.ts';
+import { Steps } from '../steps.ts';
+import { readParts } from '../supervisor.ts';
+import { joinTokenFor, tellClusterName } from './announcement.ts';
+import { refuseBadPool, tellPool } from './balancer-pool.ts';
+import { authorityRecord, tellAuthority } from './certificate-authority.ts';
+import { expectedAgent, restartClients } from './changed-settings.ts';
+import { ensureOwnCertificates } from './machine-certificates.ts';
+import type { MachineContext } from './machine-context.ts';
+import { machineFacts } from './machine-facts.ts';
+import {
+  createMachineHome,
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+} from './machine-home.ts';
+import { agentArgs, packagesOf } from './machine-parts.ts';
+import { announceMember, explainFailure, withCurrentPeers } from './own-member.ts';
+import { planServer, usualServerPort } from './plan-machine.ts';
+import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
+import { bringBackNode } from './returned-node.ts';
+import { checkMembership, removedError } from './saved-members.ts';
+
+export async function startServer(options: ServerFlags, context: MachineContext): Promise<number> {
+  const { home, clock, output } = context;
+  const timeoutMs = parseDuration(options.wait, '--wait');
+  refuseBadPool(options.loadBalancerAddresses);
+  const authority = await authorityRecord(options);
+  const before = await readParts(home);
+  const known = await readMachine(home);
+  const recovery = await prepareMember(known, options, context);
+  const steps = new Steps(5, output, clock);
+  const machine = await steps.run('machine', async (note) => {
+    const planned = await prepare(options, context);
+    note(`${planned.name}, ${planned.address}`);
+    return planned;
+  });
+  await steps.run('certificates', async (note) => {
+    await ensureOwnCertificates(home, machine);
+    note(home.config);
+  });
+  await steps.run('supervisor', async (note) => {
+    note(await context.start());
+    if (known && ownUrl(known) !== ownUrl(machine)) await restartClients(before, clock);
+  });
+  const { address } = machine;
+  const { port = usualServerPort } = machine.server ?? {};
+  const url = ownUrl(machine);
+  // This one is waited for: others may answer long before.
+  const { servers: _others, ...config } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
+  const client = connect(config);
+  const waiting = { home: { ...home, name: machine.cluster }, clock, timeoutMs };
+  await steps.run('API server', async (note) => {
+    await waitForApiServer(client, { apiPort: machine.server?.port ?? 0 }, waiting).catch((error: unknown) =>
+      explainFailure(error, machine, context),
+    );
+    await announceMember(client, machine, context);
+    note(`${url}  ${machine.server?.store}`);
+  });
+  await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
+    await bringBackNode(client, machine, { before, clock });
+    const agent = expectedAgent(machine, { known, before, ...context });
+    await waitForNodes(client, machine.agent ? [machine.name] : [], { ...waiting, agent });
+    if (machine.agent) note(`${machine.name} is Ready`);
+  });
+  await tellClusterName(client, machine.cluster);
+  await tellPool(client, options.loadBalancerAddresses);
+  await tellAuthority(client, authority);
+  const token = await joinTokenFor(client, await readFile(join(home.pki, 'ca.crt'), 'utf8'), clock);
+  client.close();
+  const contextName = await mergeIntoUsers(context, machine);
+  output.out(`cluster ${machine.cluster} is up after ${steps.elapsedSeconds} s\n`);
+  output.out(`gantry and kubectl now use context ${contextName}, in ${context.kubeconfigFile}\n`);
+  output.out(`Dashboard: ${url}/ui/\n`);
+  const place = port === usualServerPort ? address : hostAndPort(address, port);
+  output.out(`To add a machine, run there:\n\n  gantry join ${place} --token ${token}\n\n`);
+  if (machine.server?.member) output.out("For one more server: 'gantry token create --server'\n");
+  if (recovery) await reportRecovery(recovery, context);
+  return 0;
+}
+
+function ownUrl({ address, server }: MachineRecord): string {
+  return `https://${hostAndPort(address, server?.port ?? usualServerPort)}`;
+}
+
+/** Refuses to start an etcd member that must not run, and recovers the quorum if the user asked for that. */
+async function prepareMember(
+  known: MachineRecord | undefined,
+  options: ServerFlags,
+  context: MachineContext,
+): Promise<Recovery | undefined> {
+  const { home } = context;
+  if (known && existsSync(join(home.store, 'member'))) {
+    const diskFull = known.server?.member && diskShortage(home.store);
+    if (diskFull) throw new ApiError('InsufficientStorage', diskFull);
+    if (await checkMembership(context)) throw removedError(known);
+  }
+  if (known?.server?.member?.isRemoved) throw removedError(known);
+  if (!options.recoverQuorum) {
+    if (!isRecovering(home)) return undefined;
+    throw new ApiError('Conflict', `a recovery was interrupted: run '${recoverCommand}' again to finish it`);
+  }
+  if (!known?.server)
+    throw new ApiError(
+      'Conflict',
+      `this machine is not a server: run '${recoverCommand}' on a surviving one`,
+    );
+  // A wrong flag is refused before anything is stopped.
+  planServer(known, options, { home, facts: await machineFacts() });
+  return recoverQuorum(known, context);
+}
+
+async function reportRecovery({ copy, lost }: Recovery, { home, output }: MachineContext): Promise<void> {
+  await finishRecovery(home);
+  output.out('\nThe quorum is recovered. This is now the only server: add two more to tolerate a failure.\n');
+  if (lost.length > 0)
+    output.out(`Removed from etcd: ${lost.join(', ')}. 'gantry remove node/NAME' removes their nodes.\n`);
+  output.out(`etcd's earlier data is in ${copy}; delete it when you no longer need it.\n`);
+}
+
+/** Writes down what this machine is to be, once it is known that it can be. */
+async function prepare(options: ServerFlags, context: MachineContext): Promise<MachineRecord> {
+  const { home, isRoot, kubeconfigFile } = context;
+  const known = await readMachine(home);
+  const facts = { ...(await machineFacts()), canHaveMember: isRoot };
+  const planned = await withCurrentPeers(planServer(known, options, { home, facts }), home);
+  await prepareServer(planned, context);
+  const kubeconfigs = [...new Set([...(planned.kubeconfigs ?? []), kubeconfigFile])];
+  const machine = { ...planned, kubeconfigs };
+  await createMachineHome(home);
+  await writeJson(home.recordFile, machine);
+  return machine;
+}
+
+/** Throws ApiError when the machine cannot be that. */
+export async function prepareServer(
+  machine: MachineRecord,
+  { home, isRoot, installPackages }: Pick<MachineContext, 'home' | 'isRoot' | 'installPackages'>,
+): Promise<void> {
+  if (machine.agent) parseFlags(agentArgs(home, machine, isRoot));
+  await checkApiServerSettings(machine.server ?? {});
+  await refuseTakenPort(home, machine);
+  await installPackages(packagesOf(machine));
+}
+
+/** Throws ApiError Conflict when another program has the API server's port. */
+async function refuseTakenPort(home: MachineHome, { server }: MachineRecord): Promise<void> {
+  const { apiserver } = (await readParts(home)).parts;
+  if (!server || (apiserver && isAlive(apiserver)) || (await isPortFree(server.port))) return;
+  throw new ApiError('Conflict', `port ${server.port} is taken by another program: choose another --port`);
+}
+
+async function mergeIntoUsers(
+  { home, kubeconfigFile, contextOf }: MachineContext,
+  { cluster }: MachineRecord,
+): Promise<string> {
+  const name = contextOf(cluster);
+  await mergeContext(kubeconfigFile, name, await loadClusterConfig([kubeconfigIn(home, 'admin')]));
+  return name;
+}

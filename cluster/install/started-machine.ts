@@ -1,0 +1,101 @@
+/**
+ * Has the processes of this machine run: in this process, by systemd, or in the background where there is none. One
+ * that runs already is told to read machine.json anew.
+ */
+
+import { spawn } from 'node:child_process';
+import { existsSync, openSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { endParts } from '../ended-parts.ts';
+import { isAlive, signal } from '../host/process-identity.ts';
+import type { Installation } from '../local/parts.ts';
+import { readParts } from '../supervisor.ts';
+import { type MachineHome, readMachine, usualDirectories } from './machine-home.ts';
+import { installationOf } from './machine-parts.ts';
+import { unitFile, unitName, unitText } from './systemd-unit.ts';
+
+const pollMs = 10;
+
+export interface StartSetting {
+  installation: Installation;
+  clock: Clock;
+}
+
+/** Says how they run, for the user. */
+export async function startMachine(
+  home: MachineHome,
+  { installation: own, clock }: StartSetting,
+): Promise<string> {
+  const installation = installationOf(await readMachine(home), own);
+  const isByUnit = usesSystemd(home);
+  if (isByUnit) await writeFile(unitFile, unitText(home, installation));
+  const { supervisor } = await readParts(home);
+  if (!supervisor || !signal(supervisor, 'SIGHUP')) {
+    if (isByUnit) await startUnit();
+    else await startInBackground(home, { installation, clock });
+  } else if (isByUnit) await execa('systemctl', ['daemon-reload']);
+  return isByUnit ? `systemd's ${unitName}` : `in the background, logs in ${home.logs}`;
+}
+
+/** Machines that tests make are beside the one that systemd looks after. */
+export function usesSystemd({ config }: MachineHome): boolean {
+  const isRoot = process.getuid?.() === 0;
+  return isRoot && config === usualDirectories.config && existsSync('/run/systemd/system');
+}
+
+async function startUnit(): Promise<void> {
+  await execa('systemctl', ['daemon-reload']);
+  await execa('systemctl', ['enable', '--now', unitName]);
+}
+
+/**
+ * Has a supervisor of the build that machine.json names take over; the processes run on. One in somebody's terminal stays:
+ * whoever started that has to do it again.
+ */
+export async function replaceSupervisor(home: MachineHome, clock: Clock): Promise<void> {
+  const { supervisor } = await readParts(home);
+  const machine = await readMachine(home);
+  if (!supervisor || supervisor.inForeground || !machine?.release) return;
+  const installation = installationOf(machine, { node: process.execPath, dist: '' });
+  if (usesSystemd(home)) {
+    // It starts what has ended.
+    await writeFile(unitFile, unitText(home, installation));
+    await execa('systemctl', ['daemon-reload']);
+  }
+  signal(supervisor, 'SIGUSR2');
+  while (isAlive(supervisor)) await sleep(clock, pollMs);
+  await startMachine(home, { installation, clock });
+}
+
+/** Ends the supervisor and its processes until `startMachine`; containers keep running. */
+export async function stopMachine(home: MachineHome, clock: Clock): Promise<void> {
+  if (usesSystemd(home) && existsSync(unitFile)) await execa('systemctl', ['stop', unitName]);
+  await endParts(home, clock);
+}
+
+/** Repeatable. */
+export async function endUnit(): Promise<void> {
+  if (!existsSync(unitFile)) return;
+  await execa('systemctl', ['disable', '--now', unitName]);
+  await rm(unitFile, { force: true });
+  await execa('systemctl', ['daemon-reload']);
+}
+
+async function startInBackground(home: MachineHome, { installation, clock }: StartSetting): Promise<void> {
+  const { node, dist } = installation;
+  const log = openSync(join(home.logs, 'supervisor.log'), 'a');
+  const args = [join(dist, 'cluster/machines/main.js'), home.config, home.data, home.run];
+  const child = spawn(node, args, { detached: true, stdio: ['ignore', log, log], cwd: '/' });
+  child.unref();
+  const isStarting = async (): Promise<boolean> =>
+    child.pid !== undefined && child.exitCode === null && (await supervisorOf(home)) !== child.pid;
+  while (await isStarting()) await sleep(clock, pollMs);
+}
+
+async function supervisorOf(home: MachineHome): Promise<number | undefined> {
+  const { supervisor } = await readParts(home);
+  return supervisor && isAlive(supervisor) ? supervisor.pid : undefined;
+}

@@ -1,0 +1,35 @@
+/** The systemd unit of a machine: one for all its processes, whose output goes to the journal. */
+import { join } from 'node:path';
+import type { Installation } from '../local/parts.ts';
+import type { MachineDirectories } from './machine-home.ts';
+
+export const unitName = 'gantry.service';
+export const unitFile = `/etc/systemd/system/${unitName}`;
+
+/** A stop ends the processes but not the containers: of the unit's control group, systemd signals the supervisor alone. */
+export function unitText({ config, data, run }: MachineDirectories, { node, dist }: Installation): string {
+  const words = [node, join(dist, 'cluster/machines/main.js'), config, data, run];
+  return `[Unit]
+Description=Gantry on this machine
+Wants=network-online.target
+After=network-online.target
+
+[Service]
+ExecStart=${words.map(quoted).join(' ')}
+ExecReload=/bin/kill -HUP $MAINPID
+KillMode=process
+Restart=always
+RestartSec=1
+Delegate=yes
+TasksMax=infinity
+LimitNOFILE=1048576
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+function quoted(word: string): string {
+  const escaped = word.replaceAll('%', '%%').replaceAll('$', '$$$$');
+  return /[\s"'\\]/.test(word) ? `"${escaped.replace(/["\\]/g, '\\$&')}"` : escaped;
+}

@@ -1,0 +1,89 @@
+/**
+ * `gantry down`: ends a cluster and leaves nothing of it: processes, containers, mounts, cgroups,
+ * namespaces, the context in the user's kubeconfig, and (unless kept) its store. The data of persistent volumes
+ * is deleted only on request (kept-volumes.ts). Only what was recorded is
+ * touched, and processes only if pid and start time still match.
+ */
+import { rm, rmdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { removeContext } from '../../client/access/kubeconfig-file.ts';
+import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
+import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
+import { endParts } from '../ended-parts.ts';
+import { clusterVolumes, keepVolumes } from './kept-volumes.ts';
+import { withMachineLock } from './machine-lock.ts';
+import { removeBridge, removeNamespace } from './network.ts';
+import type { DownOptions, Output } from '../options.ts';
+import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './parts.ts';
+import { Steps } from '../steps.ts';
+
+/** Of containers whose data stay: most programs write what they have when they are told to end. */
+const containerGraceMs = 5000;
+
+export interface DownContext {
+  home: ClusterHome;
+  clock: Clock;
+  output: Output;
+}
+
+/** Not while an `up` prepares one: what that makes next would stay. */
+export function down(options: DownOptions, context: DownContext): Promise<number> {
+  return withMachineLock(context.clock, () => removeCluster(options, context));
+}
+
+async function removeCluster(
+  { keepData = false, deleteVolumes = false }: DownOptions,
+  { home, clock, output }: DownContext,
+): Promise<number> {
+  if (keepData && deleteVolumes)
+    throw new ApiError(
+      'BadRequest',
+      '--keep-data and --delete-volumes contradict each other; give one of them',
+    );
+  const record = await readRecord(home);
+  if (!record) {
+    output.out(`${await noSuchCluster(home)}; there is nothing to remove\n`);
+    return 0;
+  }
+  const steps = new Steps(4, output, clock);
+  await steps.run('end the parts', async (note) => note(await endParts(home, clock)));
+  await steps.run('remove containers', async () => {
+    const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
+    await Promise.all(
+      record.nodes.map((node) =>
+        destroyNode({
+          rootDirectory: nodeDirectory(home, node),
+          runDirectory: nodeRunDirectory(home, node),
+          cgroupParent: nodeCgroup(home, node),
+          graceMs: keepsData ? containerGraceMs : 0,
+        }),
+      ),
+    );
+    await removeCgroup(clusterCgroup(home));
+  });
+  await steps.run('remove the network', () => removeNetwork(record));
+  const kept = await steps.run(keepData ? 'keep the data' : 'remove the data', async (note) => {
+    for (const file of record.kubeconfigs ?? []) await removeContext(file, home.contextName);
+    await rm(home.runDirectory, { recursive: true, force: true });
+    await removeIfEmpty(dirname(home.runDirectory));
+    await rm(home.partsFile, { force: true });
+    const volumes = keepData || deleteVolumes ? '' : await keepVolumes(home, record);
+    if (!keepData) await rm(home.directory, { recursive: true, force: true });
+    note(home.directory);
+    return volumes;
+  });
+  if (kept !== '') output.out(kept);
+  return 0;
+}
+
+/** Other clusters may have theirs in it. */
+async function removeIfEmpty(directory: string): Promise<void> {
+  await rmdir(directory).catch(() => undefined);
+}
+
+async function removeNetwork({ nodes, bridge }: ClusterRecord): Promise<void> {
+  for (const { networkNamespace } of nodes) if (networkNamespace) await removeNamespace(networkNamespace);
+  if (bridge) await removeBridge(bridge);
+}

@@ -1,0 +1,93 @@
+/**
+ * Volume data that outlives `gantry down`. It moves out of the cluster's directory, so that the next `gantry up`
+ * starts a new cluster with any flags:
+ *
+ *   $GANTRY_HOME/<name>.volumes/<time>/<volume>/       the data
+ *   $GANTRY_HOME/<name>.volumes/<time>/<volume>.json   a manifest that gives it to a claim of the same name
+ *
+ * Invariant: a `down` that was interrupted continues in the same directory.
+ */
+
+import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
+import { compactTimestamp } from '../../api/meta/object-meta.ts';
+import { clusterNameWords } from './local-cluster-name.ts';
+import { runCommand } from '../../nodeagent/command.ts';
+import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
+import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
+
+export interface NodeVolume extends StoredVolume {
+  node: string;
+}
+
+/** Also of nodes that the record no longer lists. */
+export async function clusterVolumes(home: ClusterHome): Promise<NodeVolume[]> {
+  const nodes = await readdir(home.path('nodes')).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+  const volumes: NodeVolume[] = [];
+  for (const node of nodes.sort())
+    for (const volume of await storedVolumes(home.path('nodes', node))) volumes.push({ ...volume, node });
+  return volumes;
+}
+
+/** Moves the data of all volumes. Gives the text that tells the user where it is; '' when there is none. */
+export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
+  const volumes = await clusterVolumes(home);
+  if (volumes.length === 0) return '';
+  const { mtime } = await stat(home.recordFile);
+  const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
+  // Only the owner can list the names, as in the node's directory.
+  await mkdir(directory, { recursive: true, mode: 0o711 });
+  const own = ownNodes(record).map(({ name }) => name);
+  const kept: NodeVolume[] = [];
+  for (const volume of volumes) {
+    // The machines of node pools do not come back, and every node of a local cluster sees the directory.
+    const node = own.includes(volume.node) ? volume.node : (own[0] ?? volume.node);
+    const moved = { ...volume, node, path: join(directory, volume.name) };
+    const manifest = manifestOf(moved);
+    if (manifest) await writeFile(`${moved.path}.json`, `${JSON.stringify(manifest, null, 2)}\n`);
+    // Unlike rename(2), mv also crosses file systems, with owners and modes.
+    await runCommand('mv', ['-T', volume.path, moved.path]);
+    kept.push(moved);
+  }
+  const up = `gantry up${clusterNameWords(home.name)} --agent-flag allow-host-path=${directory}:rw`;
+  const again = kept.some(({ spec }) => spec?.claimRef)
+    ? `To use it again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
+    : `To use it again, mount it as a hostPath volume after:\n  ${up}\n`;
+  return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
+}
+
+/** The claim is created too: a task that came with it could otherwise get a new, empty volume first. */
+function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
+  if (!spec?.claimRef) return undefined;
+  const { accessModes, capacity, storageClassName = '' } = spec;
+  const claim = { namespace: spec.claimRef.namespace, name: spec.claimRef.name };
+  const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: claim.namespace } };
+  const items = [
+    ...(claim.namespace === defaultNamespace ? [] : [namespace]),
+    {
+      apiVersion: 'v1',
+      kind: 'PersistentVolume',
+      metadata: { name },
+      spec: {
+        ...{ accessModes, capacity, storageClassName, claimRef: claim },
+        ...{ local: { path }, nodeAffinity: affinityTo(node), persistentVolumeReclaimPolicy: 'Retain' },
+      },
+    },
+    {
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: claim,
+      // The default class stays out, so that applying a claim that names none changes nothing.
+      spec: {
+        ...{ accessModes, resources: { requests: capacity } },
+        ...(storageClassName === localClassName ? {} : { storageClassName }),
+      },
+    },
+  ];
+  return { apiVersion: 'v1', kind: 'List', items };
+}

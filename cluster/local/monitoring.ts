@@ -1,0 +1,126 @@
+/**
+ * `gantry up --monitoring`: Prometheus and Alertmanager as jobs of the cluster, with the configuration and the alerts of
+ * docs/examples/monitoring. They are the machine's own programs.
+ */
+import { constants } from 'node:fs';
+import { access, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parse, parseAllDocuments, stringify } from 'yaml';
+import { ConfigMap, EndpointSlice, type Resource } from '../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+
+const namespace = 'monitoring';
+const programs = ['prometheus', 'prometheus-alertmanager'];
+/** Tasks without an image see these, and no others. */
+const programDirectories = ['/usr/local/bin', '/usr/bin', '/bin'];
+const installLine = 'apt-get install -y --no-install-recommends prometheus prometheus-alertmanager';
+
+/** Throws an ApiError that says what to do about it when they cannot run here. */
+export async function requireMonitoring({ namespaces }: { namespaces: boolean }): Promise<void> {
+  if (!namespaces)
+    throw new ApiError(
+      'BadRequest',
+      '--monitoring needs nodes with networks of their own: run it as root on Linux, with --nodes',
+    );
+  for (const program of programs) {
+    const tries = programDirectories.map((directory) => access(join(directory, program), constants.X_OK));
+    await Promise.any(tries).catch(() => {
+      throw new ApiError('ServiceUnavailable', `there is no program ${program}; install it:  ${installLine}`);
+    });
+  }
+}
+
+export interface MonitoringPlan {
+  /** Of docs/examples/monitoring. */
+  directory: string;
+  nodes: readonly string[];
+  client: Client;
+}
+
+/** All objects, as a manifest. */
+export async function monitoringManifest({ directory, nodes, client }: MonitoringPlan): Promise<string> {
+  const read = (name: string): Promise<string> => readFile(join(directory, name), 'utf8');
+  const [config, rules, alertmanager] = await Promise.all(
+    ['prometheus.yml', 'rules.yml', 'alertmanager.yml'].map(read),
+  );
+  const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
+    .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
+    // Its image is somewhere else, and jobs.yaml stands in for it.
+    .filter(({ kind }) => kind !== 'StatefulSet');
+  const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
+  const all = [
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } },
+    configMap('prometheus', prometheusData),
+    // Once it is there it is the user's: it says who gets the alerts.
+    ...((await exists(client, ConfigMap, 'alertmanager'))
+      ? []
+      : [configMap('alertmanager', { 'alertmanager.yml': alertmanager })]),
+    ...objects,
+  ];
+  return all.map((object) => stringify(object)).join('---\n');
+}
+
+function configMap(name: string, data: Record<string, string | undefined>): object {
+  return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace }, data };
+}
+
+async function exists(client: Client, resource: Resource<ConfigMap>, name: string): Promise<boolean> {
+  try {
+    await client.get(resource, { namespace, name });
+    return true;
+  } catch (error) {
+    if (hasReason(error, 'NotFound')) return false;
+    throw error;
+  }
+}
+
+interface Discovering {
+  kubernetes_sd_configs?: { role: string }[];
+  static_configs?: { targets: string[]; labels?: Record<string, string> }[];
+}
+
+interface PrometheusConfig {
+  alerting: { alertmanagers: Discovering[] };
+  scrape_configs: Discovering[];
+}
+
+/**
+ * Debian builds Prometheus without the discovery of Kubernetes. Of a local cluster everything but its pods is known beforehand,
+ * and told with the labels that the discovery would give.
+ */
+export function withKnownTargets(text: string, nodes: readonly string[]): string {
+  const config = parse(text) as PrometheusConfig;
+  const service = (target: string, name: string) => ({
+    targets: [target],
+    labels: { __meta_kubernetes_service_name: name },
+  });
+  const known: Record<string, Discovering['static_configs']> = {
+    endpoints: [service('kubernetes.default.svc:443', 'kubernetes')],
+    node: nodes.map((node) => ({ targets: [node], labels: { __meta_kubernetes_node_name: node } })),
+  };
+  const told = ({ kubernetes_sd_configs: found, ...rest }: Discovering): Discovering[] => {
+    if (!found) return [rest];
+    const targets = found.flatMap(({ role }) => known[role] ?? []);
+    return targets.length === 0 ? [] : [{ ...rest, static_configs: targets }];
+  };
+  return stringify({
+    ...config,
+    alerting: {
+      alertmanagers: [{ static_configs: [service(`alertmanager.${namespace}.svc:9093`, 'alertmanager')] }],
+    },
+    scrape_configs: config.scrape_configs.flatMap(told),
+  });
+}
+
+/** `prometheus is at http://10.200.3.11:9090`, a line each; undefined while one of them has no endpoint yet. */
+export async function monitoringAddresses(client: Client): Promise<string | undefined> {
+  const { items } = await client.list(EndpointSlice, { namespace });
+  const lines = ['prometheus', 'alertmanager'].map((name) => {
+    const slice = items.find(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
+    const address = slice?.endpoints?.[0]?.addresses[0];
+    return address && `${name} is at http://${address}:${slice?.ports?.[0]?.port}\n`;
+  });
+  return lines.every(Boolean) ? lines.join('') : undefined;
+}

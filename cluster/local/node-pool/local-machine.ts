@@ -1,0 +1,158 @@
+/**
+ * Nodes of a local cluster that node pools fetch and return: agents like those of `up`, parts of the same supervisor, with
+ * the resources that the pool's template says.
+ *
+ * Invariant: a node is in the cluster's record from before anything of it is made until all of it is removed, so that
+ * either call can be repeated, and `down` leaves nothing.
+ *
+ * This room: machines of this machine.
+ */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import { formatAmount, resourceAmounts } from '../../../api/meta/quantity.ts';
+import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
+import { allocatable } from '../../../nodeagent/allocatable.ts';
+import { destroyNode } from '../../../nodeagent/destroy.ts';
+import { parseFlags } from '../../../nodeagent/flags.ts';
+import { ensureCertificates, kubeconfigOf, nodePki } from '../../certificates.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  type NodeRecord,
+  readRecord,
+  writeJson,
+} from '../cluster-home.ts';
+import { withMachineLock } from '../machine-lock.ts';
+import { ensureNamespace, removeNamespace } from '../network.ts';
+import { ReservedPorts } from '../../host/ports.ts';
+import { isAlive, signal } from '../../host/process-identity.ts';
+import { ensureRoutes } from '../routes.ts';
+import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../parts.ts';
+import { planNode } from '../plan.ts';
+import { readParts } from '../../supervisor.ts';
+
+interface Place {
+  home: ClusterHome;
+  clock: Clock;
+}
+
+/** `up` gives its own nodes those up to 100; addresses behind the last are for services (balancerAddresses). */
+const firstIndex = 101;
+const lastIndex = 189;
+/** Of an agent that is told to end. */
+const endsWithinMs = 30_000;
+const lookEveryMs = 50;
+const containerGraceMs = 5_000;
+
+/** Once it is a part, the supervisor keeps it running. */
+export function fetchMachine(request: MachineRequest, { home, clock }: Place): Promise<void> {
+  return withMachineLock(clock, async () => {
+    const record = await runningRecord(home);
+    const known = record.nodes.find(({ name }) => name === request.machine);
+    const ports = new ReservedPorts();
+    const node = known ?? (await planMachine(request, { home, record, ports }));
+    const next = known ? record : { ...record, nodes: [...record.nodes, node] };
+    if (!known) await writeJson(home.recordFile, next);
+    await ensureCertificates(home, next);
+    const { bridge } = next;
+    if (bridge && node.networkNamespace)
+      await ensureNamespace(node.networkNamespace, [node.address, node.secondAddress], bridge);
+    await ensureRoutes(next);
+    await tellSupervisor(home);
+    ports.release();
+  });
+}
+
+/** Ends its agent and whatever that has left, and forgets it. */
+export function returnMachine({ machine: name }: MachineRequest, { home, clock }: Place): Promise<void> {
+  return withMachineLock(clock, async () => {
+    const record = await runningRecord(home);
+    const node = record.nodes.find((one) => one.name === name);
+    if (!node) return;
+    if (!node.machine)
+      throw new ApiError('Conflict', `${name} is a node of 'gantry up', which is not returned`);
+    const leaving = { ...node, machine: { ...node.machine, isLeaving: true } };
+    const others = record.nodes.filter((one) => one !== node);
+    await writeJson(home.recordFile, { ...record, nodes: [...others, leaving] });
+    await tellSupervisor(home);
+    await untilEnded(home, { part: `node-${name}`, clock });
+    await destroyNode({
+      rootDirectory: nodeDirectory(home, node),
+      runDirectory: nodeRunDirectory(home, node),
+      cgroupParent: nodeCgroup(home, node),
+      graceMs: containerGraceMs,
+    });
+    if (node.networkNamespace) await removeNamespace(node.networkNamespace);
+    const remains = [
+      ...[nodeDirectory(home, node), nodeRunDirectory(home, node), nodePki(home, name)],
+      ...[kubeconfigOf(home, `node-${name}`), join(home.logs, `node-${name}.log`)],
+    ];
+    for (const path of remains) await rm(path, { recursive: true, force: true });
+    await writeJson(home.recordFile, { ...record, nodes: others });
+  });
+}
+
+/** Of a cluster that was taken down meanwhile, nothing may be made again. */
+async function runningRecord(home: ClusterHome): Promise<ClusterRecord> {
+  const record = await readRecord(home);
+  const { supervisor } = await readParts(home);
+  if (record && supervisor && isAlive(supervisor)) return record;
+  throw new ApiError(
+    'ServiceUnavailable',
+    `cluster ${home.name} does not run: 'gantry up --name ${home.name}'`,
+  );
+}
+
+async function planMachine(
+  { machine: name, resources, labels, taints }: MachineRequest,
+  { home, record, ports }: { home: ClusterHome; record: ClusterRecord; ports: ReservedPorts },
+): Promise<NodeRecord> {
+  const { nodes, bridge } = record;
+  const taken = new Set(nodes.flatMap(({ machine }) => machine?.index ?? []));
+  const free = Array.from({ length: lastIndex - firstIndex + 1 }, (_, at) => firstIndex + at);
+  const index = free.find((one) => !taken.has(one));
+  if (index === undefined)
+    throw new ApiError('ServiceUnavailable', `this machine has ${free.length} nodes of pools already`);
+  const planned = await planNode({ home, ports, bridge }, index, name);
+  const given = record.agentFlags?.find((flag) => flag.startsWith('labels='))?.slice('labels='.length);
+  const own = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
+  const agentFlags = [
+    `labels=${[...(given ? [given] : []), ...own].join(',')}`,
+    ...(taints.length > 0 ? [`taints=${taints.join(',')}`] : []),
+  ];
+  const node: NodeRecord = { ...planned, machine: { index, agentFlags } };
+  agentFlags.push(`capacity=${capacityFor(resources, agentArgs(home, record, node))}`);
+  return node;
+}
+
+/** With what agents keep back, so that tasks can have what the template says. */
+function capacityFor(wanted: MachineRequest['resources'], args: readonly string[]): string {
+  const { reserves, thresholds } = parseFlags(args);
+  const amounts = resourceAmounts(wanted);
+  const left = resourceAmounts(allocatable(wanted, reserves, thresholds));
+  return Object.entries(amounts)
+    .map(([name, amount]) => `${name}=${formatAmount(name, 2 * amount - (left[name] ?? amount))}`)
+    .join(',');
+}
+
+async function tellSupervisor(home: ClusterHome): Promise<void> {
+  const { supervisor } = await readParts(home);
+  if (supervisor && signal(supervisor, 'SIGHUP')) return;
+  throw new ApiError('ServiceUnavailable', `the supervisor of cluster ${home.name} does not run`);
+}
+
+async function untilEnded(home: ClusterHome, { part, clock }: { part: string; clock: Clock }): Promise<void> {
+  const deadline = clock.monotonicMs() + endsWithinMs;
+  for (;;) {
+    const running = (await readParts(home)).parts[part];
+    if (!running) return;
+    if (clock.monotonicMs() > deadline)
+      throw new ApiError(
+        'Timeout',
+        `${part} (pid ${running.pid}) did not end within ${endsWithinMs / 1000} s`,
+      );
+    await sleep(clock, lookEveryMs);
+  }
+}

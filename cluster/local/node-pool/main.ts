@@ -1,0 +1,31 @@
+/** Process entry of `local-machine`: `main.js <cluster> <gantry home>`, with a request of a node pool on its standard input. */
+import { text } from 'node:stream/consumers';
+import { systemClock } from '../../../lib/clock.ts';
+import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
+import { connect } from '../../../client/http-client.ts';
+import { runProcess } from '../../../lib/process-life.ts';
+import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
+import { createSimulatedMachine } from '../../../nodeagent/simulated/simulated-nodes.ts';
+import { clusterHome, readRecord } from '../cluster-home.ts';
+import { fetchMachine, returnMachine } from './local-machine.ts';
+
+const [name = '', gantryHome = ''] = process.argv.slice(2);
+const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
+
+async function main(): Promise<void> {
+  const request = JSON.parse(await text(process.stdin)) as MachineRequest;
+  const record = await readRecord(home);
+  const isSimulated = (record?.simulated ?? 0) > 0;
+  if (!isSimulated) {
+    const act = request.do === 'provision' ? fetchMachine : returnMachine;
+    await act(request, { home, clock: systemClock });
+    return;
+  }
+  // Its node is all there is of it, and deleted by who returns it.
+  if (request.do === 'release') return;
+  const client = connect(await loadClusterConfig([home.kubeconfigFile]));
+  await createSimulatedMachine(client, request);
+  client.close();
+}
+
+runProcess(main);

@@ -1,0 +1,245 @@
+/** The processes of a cluster: what each is started with. Pure: record in, command lines out. */
+
+import { join } from 'node:path';
+import { defaultScheduler } from '../../api/kinds/names.ts';
+import { apiServerSettingsArgs } from '../api-server-settings.ts';
+import { kubeconfigOf, nodePki } from '../certificates.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  type EtcdMember,
+  localEtcdUrl,
+  type NodeRecord,
+} from './cluster-home.ts';
+import { balancerAddresses, namespacePath } from './network.ts';
+import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
+import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
+
+export interface Part {
+  name: string;
+  command: string;
+  args: string[];
+  /** Added to its environment. Unlike an unknown flag, a variable does not stop an earlier build after a downgrade. */
+  env?: Record<string, string>;
+  /** Absent: it writes where its supervisor does. */
+  logFile?: string;
+  /** Where the API server is, for parts that read it from their kubeconfig. */
+  apiPort?: number;
+}
+
+/** Where things are that the parts are made of. */
+export interface Installation {
+  /** The node binary. */
+  node: string;
+  /** The built tree (dist/). */
+  dist: string;
+}
+
+export interface Program {
+  name: string;
+  /** Below dist/. */
+  entry: string;
+  args: readonly string[];
+  env?: Record<string, string>;
+  memoryMb: number;
+}
+
+export function processOf(
+  { node, dist }: Installation,
+  { name, entry, args, env, memoryMb }: Program,
+): Pick<Part, 'name' | 'command' | 'args' | 'env'> {
+  return {
+    name,
+    command: node,
+    args: [
+      // An agent forks for every tool it runs, which costs by the memory it has touched.
+      `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
+      `--max-old-space-size=${memoryMb}`,
+      join(dist, entry),
+      ...args,
+    ],
+    ...(env ? { env } : {}),
+  };
+}
+
+/** All parts, in the order they are started; `down` ends them in the opposite order. */
+export function partsOf(home: ClusterHome, record: ClusterRecord, installation: Installation): Part[] {
+  const part = (name: string, entry: string, args: string[], memoryMb: number): Part => ({
+    ...processOf(installation, { name, entry, args, memoryMb }),
+    logFile: join(home.logs, `${name}.log`),
+    apiPort: record.apiPort,
+  });
+  return [
+    ...record.etcd.map((member) => etcdPart(home, record.etcd, member)),
+    part('apiserver', 'api/server/main.js', apiServerArgs(home, record), 2048),
+    part('controllers', 'controllers/main.js', controllersArgs(home, record), 1024),
+    part('scheduler', 'scheduler/main.js', schedulerArgs(home, record), 1024),
+    ...Object.entries(record.schedulers ?? {})
+      .filter(([name]) => name !== defaultScheduler)
+      .map(([name, profile]) => {
+        const flags = ['--name', name, '--profile', profile];
+        return part(
+          `scheduler-${name}`,
+          'scheduler/main.js',
+          [...electedArgs(home, 'scheduler'), ...flags],
+          1024,
+        );
+      }),
+    ...(record.mesosPort === undefined
+      ? []
+      : [part('mesos', 'frameworks/main.js', mesosArgs(home, record.mesosPort), 1024)]),
+    ...record.nodes
+      .filter(({ machine }) => !machine?.isLeaving)
+      .map((node) =>
+        inNamespace(node, part(`node-${node.name}`, 'nodeagent/main.js', agentArgs(home, record, node), 256)),
+      ),
+    ...(record.simulated
+      ? [
+          part(
+            'simulated-nodes',
+            'nodeagent/simulated/main.js',
+            ['--kubeconfig', kubeconfigOf(home, 'controllers')],
+            1024,
+          ),
+        ]
+      : []),
+  ];
+}
+
+/** With the rights of who started the cluster. */
+function mesosArgs(home: ClusterHome, port: number): string[] {
+  return [
+    ...['--kubeconfig', home.kubeconfigFile],
+    ...['--identity', `mesos-of-${home.name}`],
+    ...['--listen', `127.0.0.1:${port}`],
+  ];
+}
+
+function controllersArgs(home: ClusterHome, { controllers = '*', bridge }: ClusterRecord): string[] {
+  return [
+    ...electedArgs(home, 'controllers'),
+    ...['--cluster-signing-cert-file', join(home.pki, 'ca.crt')],
+    ...['--cluster-signing-key-file', join(home.pki, 'ca.key')],
+    ...['--machine-providers', home.machineProviders],
+    ...['--dns-programs', home.dnsPrograms],
+    ...['--cluster-cidr', [taskRange, (bridge && ipv6TaskRange(bridge)) ?? []].flat().join(',')],
+    // Who tries out alarms listens on this very machine, or in a task.
+    ...['--notify-addresses', ['127.0.0.0/8', '::1', ...(bridge ? [`${bridge.subnet}.0/24`] : [])].join(',')],
+    ...(bridge ? ['--load-balancer-addresses', balancerAddresses(bridge)] : []),
+    ...(controllers === '*' ? [] : ['--controllers', controllers]),
+  ];
+}
+
+function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
+  return home.path(name);
+}
+
+function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Part {
+  // Members dial each other at the URLs in their data, whatever the flags say. A single member dials no peer.
+  const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
+  const peerUrl = ({ peerPort }: EtcdMember): string => `${peerScheme}://127.0.0.1:${peerPort}`;
+  const clientUrl = `https://127.0.0.1:${member.clientPort}`;
+  const flags = {
+    name: member.name,
+    'data-dir': etcdDirectory(home, member),
+    'listen-client-urls': clientUrl,
+    'advertise-client-urls': clientUrl,
+    'listen-peer-urls': peerUrl(member),
+    'initial-advertise-peer-urls': peerUrl(member),
+    'initial-cluster': members.map((each) => `${each.name}=${peerUrl(each)}`).join(','),
+    'initial-cluster-token': `gantry-${home.name}`,
+    ...tlsFlags(home.storePki),
+    'quota-backend-bytes': String(4 * 1024 ** 3),
+    'max-txn-ops': '10000',
+    'log-level': 'warn',
+  };
+  const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+  return { name: member.name, command: 'etcd', args, logFile: join(home.logs, `${member.name}.log`) };
+}
+
+function storeWithCertificates(home: ClusterHome, { store, etcd }: ClusterRecord): string {
+  if (store !== localEtcdUrl(etcd)) return store;
+  const members = etcd.map(({ clientPort }) => ({ address: '127.0.0.1', clientPort }));
+  return storeUrl(members, home.storePki);
+}
+
+function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
+  const serviceRanges = serviceRangesOf(record);
+  return [
+    ...['--store', storeWithCertificates(home, record)],
+    ...record.etcd.slice(0, 1).flatMap((member) => ['--etcd-data-dir', etcdDirectory(home, member)]),
+    ...record.apiAddresses.flatMap((address) => ['--bind', address]),
+    ...['--port', String(record.apiPort)],
+    // The nodes' way in, as in their kubeconfigs.
+    ...['--advertise-address', record.apiAddresses.at(-1) ?? '127.0.0.1'],
+    ...(serviceRanges.length > 0 ? ['--service-cidr', serviceRanges.join(',')] : []),
+    ...['--pki-dir', home.pki],
+    ...['--audit-log', join(home.logs, 'audit.log')],
+    ...apiServerSettingsArgs(record),
+  ];
+}
+
+/**
+ * The identity stays the same over restarts, so that a new process leads at once instead of waiting for the
+ * lease of the one before. The supervisor starts it only when that is dead.
+ */
+function electedArgs(home: ClusterHome, name: string): string[] {
+  return ['--kubeconfig', kubeconfigOf(home, name), '--identity', `${name}-of-${home.name}`];
+}
+
+function schedulerArgs(
+  home: ClusterHome,
+  { schedulerMetricsPort: port, schedulers }: ClusterRecord,
+): string[] {
+  const profile = schedulers?.[defaultScheduler];
+  const metrics = port === undefined ? [] : ['--metrics-address', `127.0.0.1:${port}`];
+  return [...electedArgs(home, 'scheduler'), ...metrics, ...(profile ? ['--profile', profile] : [])];
+}
+
+/** Of links and disks that are the same for all nodes of a local cluster: enough to try what it is to ask for some. */
+const nominalBandwidth = { network: '10G', disk: '1G' };
+
+export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRecord): string[] {
+  return [
+    ...['--kubeconfig', kubeconfigOf(home, `node-${node.name}`)],
+    ...['--name', node.name],
+    ...['--root-dir', nodeDirectory(home, node)],
+    ...['--run-dir', nodeRunDirectory(home, node)],
+    ...['--log-dir', join(nodeDirectory(home, node), 'logs')],
+    ...['--image-dir', home.images],
+    ...['--cgroup-parent', nodeCgroup(home, node)],
+    ...['--address', bothOf(node.address, node.secondAddress)],
+    ...['--port', String(node.port)],
+    ...['--cell', home.name],
+    // Only a node with an address of its own can have a DNS server there; rules belong into its own namespace.
+    ...(node.networkNamespace === undefined ? ['--dns-port', '0', '--service-proxy', 'none'] : []),
+    ...(node.taskCidr === undefined ? [] : ['--task-cidr', bothOf(node.taskCidr, node.secondTaskCidr)]),
+    ...['--pki-dir', nodePki(home, node.name)],
+    ...['--driver', record.driver],
+    '--shared-machine',
+    ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
+    // All its nodes are alike: a taint would keep tasks from the only ones there are.
+    '--plain-for-all',
+    ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
+    ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),
+  ];
+}
+
+const bothOf = (first: string, second: string | undefined): string => [first, second ?? []].flat().join(',');
+
+export const nodeDirectory = (home: ClusterHome, { name }: NodeRecord): string => home.path('nodes', name);
+export const nodeRunDirectory = (home: ClusterHome, { name }: NodeRecord): string =>
+  join(home.runDirectory, name);
+export const clusterCgroup = (home: ClusterHome): string => `/gantry/${home.machineName}`;
+export const nodeCgroup = (home: ClusterHome, { name }: NodeRecord): string =>
+  `${clusterCgroup(home)}/${name}`;
+
+/** `nsenter` becomes the agent (same pid). `ip netns exec` would hide the cgroup mounts from runc. */
+function inNamespace({ networkNamespace }: NodeRecord, part: Part): Part {
+  if (networkNamespace === undefined) return part;
+  return {
+    ...part,
+    command: 'nsenter',
+    args: [`--net=${namespacePath(networkNamespace)}`, part.command, ...part.args],
+  };
+}

@@ -1,0 +1,238 @@
+/**
+ * What a cluster is to look like: options and what is remembered in, ClusterRecord out. What a cluster
+ * already has (ports, addresses, members) is kept, so that `up` can be repeated.
+ */
+
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { dnsLabelError } from '../../api/meta/names.ts';
+import { chosen } from '../../controllers/chosen.ts';
+import { parseFlags } from '../../nodeagent/flags.ts';
+import { pluginSets } from '../../scheduler/core/profile.ts';
+import { chooseProfile } from '../../scheduler/profile-choice.ts';
+import { checkApiServerSettings, planApiServer } from '../api-server-settings.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  type EtcdMember,
+  localEtcdUrl,
+  type NodeRecord,
+  ownNodes,
+} from './cluster-home.ts';
+import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
+import type { ReservedPorts } from '../host/ports.ts';
+import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
+import type { Driver, UpOptions } from '../options.ts';
+import { agentArgs } from './parts.ts';
+
+const defaultApiPort = 7443;
+const agentPort = 10250;
+const firstEtcdPort = 7500;
+const schedulerMetricsPort = 10259;
+const defaultMesosPort = 5050;
+
+export interface Plan {
+  home: ClusterHome;
+  known: ClusterRecord | undefined;
+  options: UpOptions;
+  /** Whether nodes can have network namespaces of their own. */
+  namespaces: boolean;
+  driver: Driver;
+  /** Whether the port is the part's own, or is kept for it. */
+  hasPort: (part: string, port: number) => Promise<boolean>;
+  ports: ReservedPorts;
+}
+
+export async function planCluster(plan: Plan): Promise<ClusterRecord> {
+  const { home, known, options, namespaces, ports } = plan;
+  const simulated = wholeNumber('--sim', options.sim, known?.simulated ?? 0, 10_000);
+  const nodeCount = nodeCountOf(options, known);
+  if (known) refuseChange(plan, known, { nodeCount, simulated });
+  const bridge =
+    known?.bridge ?? (namespaces && nodeCount > 0 ? await chooseBridge(home.machineName) : undefined);
+  const serviceRange = known || !bridge ? known?.serviceRange : await chooseServiceRange(home.machineName);
+  const etcd = known?.etcd ?? (await planEtcd(options, ports));
+  const store = planStore(home, options, etcd, known);
+  const apiPort = await planApiPort(plan);
+  const own = known ? ownNodes(known) : [];
+  const nodes: NodeRecord[] = [];
+  for (let index = 1; index <= nodeCount; index++)
+    nodes.push(own[index - 1] ?? (await planNode({ home, ports, bridge }, index)));
+  const mesosPort = await planMesosPort(plan);
+  const record: ClusterRecord = {
+    name: home.name,
+    store,
+    etcd,
+    apiPort,
+    schedulerMetricsPort: await planMetricsPort(plan),
+    apiAddresses: ['127.0.0.1', ...(bridge ? [bridge.address] : [])],
+    ...(bridge ? { bridge } : {}),
+    ...(serviceRange ? { serviceRange } : {}),
+    driver: known?.nodes.length ? known.driver : plan.driver,
+    schedulers: options.scheduler ? await schedulersOf(options.scheduler) : (known?.schedulers ?? {}),
+    ...planApiServer(options, known),
+    agentFlags: options.agentFlag ?? known?.agentFlags ?? [],
+    controllers: await controllersOf(options.controllers ?? known?.controllers ?? '*'),
+    mounts: options.mount?.map(mountOf) ?? known?.mounts ?? [],
+    nodes: [...nodes, ...(known?.nodes.filter(({ machine }) => machine) ?? [])],
+    ...(simulated > 0 ? { simulated } : {}),
+    ...(mesosPort === undefined ? {} : { mesosPort }),
+  };
+  // What agents would refuse is refused before anything changes.
+  for (const node of nodes) parseFlags(agentArgs(home, record, node));
+  await checkApiServerSettings(record);
+  return record;
+}
+
+/** Files by their whole path: the scheduler is started elsewhere. */
+async function schedulersOf(flags: readonly string[]): Promise<Record<string, string>> {
+  const schedulers: Record<string, string> = {};
+  for (const flag of flags) {
+    const [name = '', profile] = flag.split(/=(.*)/s);
+    const problem = dnsLabelError(name);
+    if (problem !== undefined || !profile)
+      throw new ApiError('BadRequest', `--scheduler ${JSON.stringify(flag)} must be NAME=PROFILE`);
+    await chooseProfile({ profile });
+    schedulers[name] = pluginSets.has(profile) ? profile : resolve(profile);
+  }
+  return schedulers;
+}
+
+/** Looked at here, as the part that gets it would only end. */
+async function controllersOf(list: string): Promise<string> {
+  if (list !== '*') chosen(list, (await import('../../controllers/run-controllers.ts')).controllerNames);
+  return list;
+}
+
+/** By its whole path: agents are started elsewhere. */
+function mountOf(flag: string): string {
+  const [, directory = flag, access = ''] = /^(.*?)(:rw|:ro)?$/.exec(flag) ?? [];
+  const path = resolve(directory);
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return `${path}${access}`;
+  throw new ApiError('BadRequest', `--mount ${flag}: ${path} is no directory; the form is DIR or DIR:rw`);
+}
+
+/** Real nodes. Who asks for simulated ones wants no others, unless they say so. */
+export function nodeCountOf(options: UpOptions, known: ClusterRecord | undefined): number {
+  return wholeNumber(
+    '--nodes',
+    options.nodes,
+    (known && ownNodes(known).length) ?? (options.sim === undefined ? 3 : 0),
+    100,
+  );
+}
+
+/** What a cluster cannot change while it exists is refused, never ignored. */
+function refuseChange(
+  { home, options, driver }: Plan,
+  known: ClusterRecord,
+  { nodeCount, simulated }: { nodeCount: number; simulated: number },
+): void {
+  const members = known.etcd.length;
+  const wantsDriver = known.nodes.length > 0 && (options.driver ?? 'auto') !== 'auto';
+  const { length: ownCount } = ownNodes(known);
+  const fixed = [
+    nodeCount < ownCount && `has ${ownCount} nodes, of which 'up' removes none`,
+    simulated < (known.simulated ?? 0) &&
+      `has ${known.simulated} simulated nodes, of which 'up' removes none`,
+    wantsDriver && driver !== known.driver && `has the driver ${known.driver}`,
+    members > 0 && memberCount(options, members) !== members && `has ${members} members of etcd`,
+  ].find(Boolean);
+  if (fixed) throw new ApiError('Conflict', `cluster ${home.name} ${fixed}; ${wayOut(home)}`);
+}
+
+const wayOut = ({ name }: ClusterHome): string =>
+  `'gantry down --name ${name}' first, or choose another --name`;
+
+function planStore(
+  home: ClusterHome,
+  options: UpOptions,
+  etcd: EtcdMember[],
+  known: ClusterRecord | undefined,
+): string {
+  const wanted = options.store ?? (options.etcd ? localEtcdUrl(etcd) : undefined);
+  if (known && wanted !== undefined && wanted !== known.store) {
+    throw new ApiError('Conflict', `cluster ${home.name} keeps its data in ${known.store}; ${wayOut(home)}`);
+  }
+  return known?.store ?? wanted ?? `embedded:${home.path('store')}`;
+}
+
+function memberCount({ etcd }: UpOptions, fallback: number): number {
+  return wholeNumber('--etcd', typeof etcd === 'string' ? etcd : undefined, fallback, 5);
+}
+
+async function planEtcd(options: UpOptions, ports: ReservedPorts): Promise<EtcdMember[]> {
+  if (!options.etcd) return [];
+  const count = memberCount(options, 1);
+  const members: EtcdMember[] = [];
+  for (let index = 0; index < count; index++) {
+    const clientPort = await ports.reserve(firstEtcdPort);
+    const peerPort = await ports.reserve(firstEtcdPort);
+    members.push({ name: `etcd-${index}`, clientPort, peerPort, peerTls: true });
+  }
+  return members;
+}
+
+async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<number> {
+  const port = wholeNumber('--port', options.port, known?.apiPort ?? defaultApiPort, 65535);
+  if (port === known?.apiPort && (await hasPort('apiserver', port))) return port;
+  if (options.port === undefined) return ports.reserve(port);
+  if (await ports.tryReserve(port)) return port;
+  throw new ApiError(
+    'Conflict',
+    `--port ${port} is taken by another process; leave --port out to have a free one picked`,
+  );
+}
+
+/** Undefined: none is served. Schedulers are told the port, so it stays the same from one `up` to the next. */
+async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<number | undefined> {
+  const { mesos } = options;
+  if (!mesos && known?.mesosPort === undefined) return undefined;
+  // 0 is any that is free, as everywhere: but schedulers have to be told which.
+  const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
+  const port = wholeNumber('--mesos', given, known?.mesosPort ?? defaultMesosPort, 65535);
+  if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
+  if (given === undefined) return ports.reserve(port);
+  if (await ports.tryReserve(port)) return port;
+  throw new ApiError('Conflict', `--mesos ${port} is taken by another process; give another port, or none`);
+}
+
+async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number> {
+  const port = known?.schedulerMetricsPort ?? schedulerMetricsPort;
+  return (await hasPort('scheduler', port)) ? port : ports.reserve(port);
+}
+
+/** Which index a node has decides its addresses. */
+export async function planNode(
+  { home, ports, bridge }: Pick<Plan, 'home' | 'ports'> & { bridge: Bridge | undefined },
+  index: number,
+  name = `n${index}`,
+): Promise<NodeRecord> {
+  if (!bridge) return { name, address: '127.0.0.1', port: await ports.reserve(agentPort + index) };
+  const [secondAddress, secondTaskCidr] = [ipv6AddressOf(bridge, 10 + index), ipv6TaskRangeOf(bridge, index)];
+  return {
+    name,
+    address: `${bridge.subnet}.${10 + index}`,
+    port: agentPort,
+    networkNamespace: `gantry-${home.machineName}-${name}`,
+    taskCidr: taskRangeOf(index),
+    ...(secondAddress && secondTaskCidr ? { secondAddress, secondTaskCidr } : {}),
+  };
+}
+
+export function wholeNumber(
+  flag: string,
+  text: string | undefined,
+  fallback: number,
+  maximum: number,
+): number {
+  if (text === undefined) return fallback;
+  const value = Number(text);
+  if (!/^\d{1,6}$/.test(text) || value > maximum)
+    throw new ApiError(
+      'BadRequest',
+      `${flag} ${JSON.stringify(text)} must be a whole number from 0 to ${maximum}`,
+    );
+  return value;
+}

@@ -1,0 +1,78 @@
+/**
+ * `gantry status`: of a local cluster, which parts run under which pid, and where their logs are; of any cluster, how its
+ * control plane is doing.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Clock } from '../../lib/clock.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import type { Client } from '../../client/client.ts';
+import { connect as connectWith } from '../../client/http-client.ts';
+import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
+import { printColumns } from '../columns.ts';
+import { showControlPlane } from '../control-plane-status.ts';
+import { isAlive } from '../host/process-identity.ts';
+import type { Output } from '../options.ts';
+import { readParts } from '../supervisor.ts';
+
+/** For each of the few things that are asked. */
+const deadlineMs = 5000;
+
+export interface StatusContext {
+  home: ClusterHome;
+  clock: Clock;
+  output: Output;
+  /** To the cluster of the kubeconfig's context, for when this machine has none of the name. */
+  connect?: () => Promise<Client>;
+}
+
+export async function status({ home, clock, output, connect }: StatusContext): Promise<number> {
+  const record = await readRecord(home);
+  if (!record) {
+    const client = await connect?.().catch(() => undefined);
+    if (client) return (await showControlPlane(client, clock, output)) ? 0 : 1;
+    output.err(`error: ${await noSuchCluster(home)}; 'gantry up' starts one\n`);
+    return 1;
+  }
+  const allRun = await showParts(home, record, output);
+  if (!allRun || !existsSync(home.kubeconfigFile)) return 1;
+  output.out('\n');
+  const client = connectWith(await loadClusterConfig([home.kubeconfigFile]), { deadlineMs });
+  const isWell = await showControlPlane(client, clock, output);
+  client.close();
+  return isWell ? 0 : 1;
+}
+
+/** Gives whether all of them run. */
+async function showParts(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
+  const { supervisor, parts } = await readParts(home);
+  const rows = [
+    ['PART', 'STATUS', 'PID', 'RESTARTS', 'LOG'],
+    [
+      'supervisor',
+      supervisor && isAlive(supervisor) ? 'Running' : 'Dead',
+      String(supervisor?.pid ?? ''),
+      '',
+      join(home.logs, 'supervisor.log'),
+    ],
+    ...Object.entries(parts).map(([name, part]) => [
+      name,
+      isAlive(part) ? 'Running' : 'Dead',
+      String(part.pid),
+      String(part.restarts),
+      join(home.logs, `${name}.log`),
+    ]),
+  ];
+  const { apiPort, store, simulated = 0 } = record;
+  const nodes = `${record.nodes.length + simulated} nodes${simulated > 0 ? ` (${simulated} simulated)` : ''}`;
+  output.out(`cluster ${home.name}: https://127.0.0.1:${apiPort}, ${store}, ${nodes}\n\n`);
+  printColumns(rows, output);
+  const { scheduler } = parts;
+  if (record.schedulerMetricsPort !== undefined && scheduler && isAlive(scheduler))
+    output.out(
+      `\nscheduler: http://127.0.0.1:${record.schedulerMetricsPort}/metrics, /decisions, /healthz\n`,
+    );
+  if (record.mesosPort !== undefined)
+    output.out(`\nschedulers of Mesos: http://127.0.0.1:${record.mesosPort}\n`);
+  return Object.values(parts).every(isAlive) && supervisor !== undefined && isAlive(supervisor);
+}

@@ -1,0 +1,61 @@
+/** Process entry of the supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reads cluster.json anew. */
+import { fileURLToPath } from 'node:url';
+import { systemClock } from '../../lib/clock.ts';
+import { Loop } from '../../lib/loop.ts';
+import { processLogger } from '../../lib/process-logger.ts';
+import { clusterHome, readRecord } from './cluster-home.ts';
+import { KeptPorts, machinePorts } from './kept-ports.ts';
+import { identify } from '../host/process-identity.ts';
+import { keepRoutes } from './routes.ts';
+import { type Part, partsOf } from './parts.ts';
+import { Supervisor } from '../supervisor.ts';
+
+const [name = '', gantryHome = ''] = process.argv.slice(2);
+const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
+const installation = { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) };
+const logger = processLogger('supervisor');
+const self = identify(process.pid);
+if (!self) throw new Error('this process cannot be identified');
+
+async function currentParts(): Promise<Part[]> {
+  const record = await readRecord(home);
+  return record ? partsOf(home, record, installation) : [];
+}
+
+const supervisor = new Supervisor(home, { clock: systemClock, logger, self });
+const routes = keepRoutes(
+  () => readRecord(home),
+  (node) => supervisor.pidOf(`node-${node}`),
+  { clock: systemClock, logger },
+);
+const keptPorts = new KeptPorts();
+const ports = new Loop({
+  name: 'keep ports',
+  step: async () => {
+    const record = await readRecord(home);
+    await keptPorts.keep(record ? machinePorts(record) : []);
+  },
+  intervalMs: 1000,
+  clock: systemClock,
+  logger,
+});
+process.on('SIGHUP', () => {
+  currentParts().then(
+    (parts) => supervisor.setParts(parts),
+    (error: unknown) =>
+      logger.error({ err: error }, 'cluster.json cannot be read; going on with the parts known'),
+  );
+});
+for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+  process.on(signal, () => {
+    Promise.all([supervisor.stop(), routes.stop(), ports.stop()]).then(
+      () => process.exit(0),
+      () => process.exit(1),
+    );
+  });
+}
+
+// Last: who reads in parts.json that it runs may send it signals.
+await supervisor.start(await currentParts());
+routes.start();
+ports.start();

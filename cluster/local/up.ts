@@ -1,0 +1,240 @@
+/**
+ * `gantry up`: from nothing, or from whatever is left of a cluster, to a running one. Every step can be
+ * repeated; what already runs is left alone.
+ */
+import { spawn } from 'node:child_process';
+import { openSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { mergeContext } from '../../client/access/kubeconfig-file.ts';
+import type { Client } from '../../client/client.ts';
+import { connect } from '../../client/http-client.ts';
+import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
+import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
+import { prepareImages } from './cached-images.ts';
+import { ensureCertificates } from '../certificates.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  createHome,
+  ownNodes,
+  readRecord,
+  writeJson,
+} from './cluster-home.ts';
+import { bringBackNodes } from './deleted-nodes.ts';
+import { partHasPort } from './kept-ports.ts';
+import { examineMachine, type Machine } from '../host/machine.ts';
+import { withMachineLock } from './machine-lock.ts';
+import { refuseTakenNames } from './machine-names.ts';
+import { ensureBridge, ensureNamespace } from './network.ts';
+import type { ReservedPorts } from '../host/ports.ts';
+import { signal } from '../host/process-identity.ts';
+import { ensureRoutes } from './routes.ts';
+import { monitoringAddresses, monitoringManifest, requireMonitoring } from './monitoring.ts';
+import type { Output, UpOptions } from '../options.ts';
+import { nodeCountOf, planCluster } from './plan.ts';
+import { installProvider } from './node-pool/program.ts';
+import {
+  type Waiting,
+  waitFor,
+  waitForApiServer,
+  waitForJobs,
+  waitForMesos,
+  waitForNodes,
+} from '../readiness.ts';
+import { showApplied } from './show.ts';
+import { Steps } from '../steps.ts';
+import { readParts } from '../supervisor.ts';
+
+export interface UpContext {
+  home: ClusterHome;
+  clock: Clock;
+  output: Output;
+  /** The checkout: dist/ and cluster/system-packages.sh are below it. */
+  root: string;
+  /** The user's kubeconfig to merge the context into; an absolute path, as it is remembered. */
+  kubeconfigFile: string;
+  /** Held until `up` ends: by then the parts listen on them. */
+  ports: ReservedPorts;
+}
+
+export async function up(options: UpOptions, context: UpContext): Promise<number> {
+  const { home, clock, output } = context;
+  const waiting = { home, clock, timeoutMs: parseDuration(options.wait ?? '60s', '--wait') };
+  const files = options.filename ?? [];
+  const steps = new Steps(6 + (files.length > 0 ? 1 : 0) + (options.monitoring ? 1 : 0), output, clock);
+
+  const machine = await steps.run('machine', async (note) => {
+    const machine = await lookAtMachine(options, context);
+    if (options.monitoring) await requireMonitoring(machine);
+    note(machine.remarks.join('; '));
+    return machine;
+  });
+  const before = await readParts(home);
+  const record = await withMachineLock(clock, async () => {
+    const planned = await steps.run('plan and certificates', async (note) => {
+      note(home.directory);
+      return prepare(options, machine, context);
+    });
+    await steps.run('network, supervisor', async (note) => {
+      note(await ensureNetwork(planned));
+      await startSupervisor(context);
+      // The API server starts meanwhile.
+      if (machine.driver !== 'unconfined' || !(await rootlessProblem(home.directory)))
+        await prepareImages(home);
+    });
+    return planned;
+  });
+
+  const client = connect(await loadClusterConfig([home.kubeconfigFile]));
+  const isEmbedded = record.store.startsWith('embedded:');
+  await steps.run(
+    record.etcd.length > 0 ? `etcd (${record.etcd.length}), API server` : 'API server',
+    async (note) => {
+      await waitForApiServer(client, record, waiting);
+      note(`https://127.0.0.1:${record.apiPort}  ${isEmbedded ? 'embedded store' : record.store}`);
+    },
+  );
+  const { nodes, simulated = 0 } = record;
+  const also = simulated > 0 ? `, ${simulated} simulated` : '';
+  await steps.run(`controllers, scheduler, ${nodes.length} nodes${also}`, async (note) => {
+    await createSimulatedNodes(client, simulated);
+    await bringBackNodes(client, record, { before, clock });
+    await waitForNodes(
+      client,
+      ownNodes(record).map(({ name }) => name),
+      waiting,
+    );
+    await waitForMesos(record, waiting);
+    note('Ready');
+  });
+  await steps.run('kubeconfig', async (note) => note(await mergeIntoUsers(context)));
+  const watched = options.monitoring
+    ? await steps.run('monitoring', () => startMonitoring(client, record, { context, waiting }))
+    : '';
+  const applied =
+    files.length > 0 &&
+    (await steps.run('apply and wait', async (note) => {
+      const names = await applyFiles(files, context);
+      await waitForJobs(client, names, waiting);
+      note(names.join(' '));
+      return names;
+    }));
+  client.close();
+  output.out(`cluster ${home.name} is up after ${steps.elapsedSeconds} s\n${watched}`);
+  if (record.mesosPort !== undefined)
+    output.out(`schedulers of Mesos find their master at http://127.0.0.1:${record.mesosPort}\n`);
+  if (applied) await showApplied(applied, context);
+  return 0;
+}
+
+/** Gives their addresses, for the user. */
+async function startMonitoring(
+  client: Client,
+  record: ClusterRecord,
+  { context, waiting }: { context: UpContext; waiting: Waiting },
+): Promise<string> {
+  const directory = join(context.root, 'docs/examples/monitoring');
+  const nodes = ownNodes(record).map(({ name }) => name);
+  const file = context.home.path('monitoring.yaml');
+  await writeFile(file, await monitoringManifest({ directory, nodes, client }));
+  await waitForJobs(client, await applyFiles([file], context), waiting);
+  let addresses: string | undefined;
+  await waitFor('monitoring', waiting, async () => {
+    addresses = await monitoringAddresses(client);
+    return addresses === undefined ? 'monitoring' : undefined;
+  });
+  return addresses ?? '';
+}
+
+async function lookAtMachine(options: UpOptions, { home, root }: UpContext): Promise<Machine> {
+  const known = await readRecord(home);
+  const hasNodes = nodeCountOf(options, known) > 0;
+  const packagesScript = join(root, 'cluster/system-packages.sh');
+  return examineMachine({ options, hasNodes, packagesScript });
+}
+
+/** Plans the cluster and writes the plan down, with the certificates it needs. */
+async function prepare(
+  options: UpOptions,
+  { namespaces, driver }: Machine,
+  { home, ports, kubeconfigFile, root }: UpContext,
+): Promise<ClusterRecord> {
+  const known = await readRecord(home);
+  const running = await readParts(home);
+  const hasPort = (name: string, port: number): Promise<boolean> => partHasPort(running, name, port);
+  const plan = { home, known, options, namespaces, driver, hasPort, ports };
+  const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
+  const record = { ...(await planCluster(plan)), kubeconfigs };
+  await refuseTakenNames(home, known, record);
+  // Only now: a plan that is refused leaves nothing behind.
+  await createHome(home);
+  // First of all files: `down` removes what has a record.
+  await writeJson(home.recordFile, record);
+  await ensureCertificates(home, record);
+  await installProvider(home, root);
+  return record;
+}
+
+/** Gives every node its own network, where the machine allows it; says which. */
+async function ensureNetwork(record: ClusterRecord): Promise<string> {
+  const { bridge, nodes } = record;
+  if (!bridge) return 'of this machine';
+  await ensureBridge(bridge);
+  await Promise.all(
+    nodes.map(
+      ({ networkNamespace, address, secondAddress }) =>
+        networkNamespace && ensureNamespace(networkNamespace, [address, secondAddress], bridge),
+    ),
+  );
+  await ensureRoutes(record);
+  return `${bridge.subnet}.0/24 on ${bridge.device}`;
+}
+
+/** Starts the supervisor, or tells the one that runs to read cluster.json anew. */
+async function startSupervisor({ home, root, clock }: UpContext): Promise<void> {
+  const { supervisor } = await readParts(home);
+  if (supervisor && signal(supervisor, 'SIGHUP')) return;
+  const log = openSync(join(home.logs, 'supervisor.log'), 'a');
+  const entry = join(root, 'dist/cluster/supervisor-main.js');
+  const child = spawn(process.execPath, [entry, home.name, join(home.directory, '..')], {
+    detached: true,
+    stdio: ['ignore', log, log],
+    cwd: '/',
+  });
+  child.unref();
+  while (
+    child.pid !== undefined &&
+    child.exitCode === null &&
+    (await readParts(home)).supervisor?.pid !== child.pid
+  )
+    await sleep(clock, 10);
+}
+
+/** So that kubectl works at once; `down` takes it out again. */
+async function mergeIntoUsers({ home, kubeconfigFile }: UpContext): Promise<string> {
+  await mergeContext(kubeconfigFile, home.contextName, await loadClusterConfig([home.kubeconfigFile]));
+  return `kubectl now uses context ${home.contextName}, in ${kubeconfigFile}`;
+}
+
+/** Applies the files through the CLI, as the user would; gives the names of what was applied. */
+async function applyFiles(files: string[], { home, root }: UpContext): Promise<string[]> {
+  const sources = files.flatMap((file) => ['-f', file]);
+  const { exitCode, stdout } = await execa(
+    process.execPath,
+    [join(root, 'dist/cli/main.js'), '--kubeconfig', home.kubeconfigFile, 'apply', ...sources, '-o', 'name'],
+    { stderr: 'inherit', reject: false },
+  );
+  // The CLI has said what is wrong, with file and line.
+  if (exitCode !== 0)
+    throw new ApiError(
+      'BadRequest',
+      `the cluster is up, but not everything in ${files.join(', ')} was applied: correct it, then run 'gantry apply ${sources.join(' ')}'`,
+    );
+  return stdout.split('\n').filter((line) => line !== '');
+}

@@ -1,0 +1,156 @@
+/**
+ * `gantry upgrade`: brings a build to all machines of a cluster, server by server and node by node. Tasks run on. It stops at the
+ * first machine that goes back to the build before; run again, it goes on with those that are left.
+ */
+import { createReadStream } from 'node:fs';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { Endpoints, Node } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { formatMebibytes } from '../../api/meta/quantity.ts';
+import type { Client } from '../../client/client.ts';
+import { readBody } from '../../client/transport/bounded-body.ts';
+import type { requestNode } from '../../client/transport/node-request.ts';
+import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
+import { type MachineHome, readMachine } from '../install/machine-home.ts';
+import type { Output, UpgradeFlags } from '../options.ts';
+import { packRelease } from './pack-release.ts';
+import { type Release, withRelease } from './release.ts';
+import { upgradeMachine } from './upgrade-machine.ts';
+import { type UpgradeOrder, upgradeOrder } from './upgrade-order.ts';
+
+export interface UpgradeContext {
+  client: Client;
+  ask: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
+  /** Of this machine, which may be a server without a node. */
+  home: MachineHome;
+  /** The build that this command is of. */
+  own: string;
+  output: Output;
+  clock: Clock;
+}
+
+const pollMs = 500;
+/** Longer than a machine tries (upgrade-machine.ts), and goes back. */
+const patienceMs = 180_000;
+
+export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContext): Promise<number> {
+  const { output, own } = context;
+  const atOnce = Number(flags.atOnce);
+  if (!Number.isInteger(atOnce) || atOnce < 1)
+    throw new ApiError('BadRequest', `--at-once must be a whole number from 1 on, not ${flags.atOnce}`);
+  return withRelease(flags.to ?? own, output, async (release) => {
+    const order = await orderFor(release.version, context);
+    for (const { metadata } of order.lost)
+      output.err(`Warning: node ${metadata.name} does not answer, and keeps its build\n`);
+    const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
+    try {
+      const archive = join(scratch, 'release.tar.gz');
+      await packRelease(release.directory, archive);
+      const { size } = await stat(archive);
+      output.out(`build ${release.version}, ${formatMebibytes(size)}\n`);
+      await bringTo(order, { release, archive, size, atOnce }, context);
+    } finally {
+      await rm(scratch, { recursive: true, force: true });
+    }
+    const left = order.lost.length + order.apart.length;
+    output.out(
+      left === 0
+        ? `all machines run ${release.version}\n`
+        : `${left} of the machines keep the build that they have\n`,
+    );
+    return left === 0 ? 0 : 1;
+  });
+}
+
+async function orderFor(version: string, { client }: UpgradeContext): Promise<UpgradeOrder> {
+  const [{ items }, { subsets = [] }] = await Promise.all([
+    client.list(Node),
+    client.get(Endpoints, { namespace: defaultNamespace, name: 'kubernetes' }),
+  ]);
+  const servers = subsets.flatMap(({ addresses = [] }) => addresses.map(({ ip }) => ip));
+  return upgradeOrder(items, { servers, version });
+}
+
+interface Delivery {
+  release: Release;
+  archive: string;
+  size: number;
+  atOnce: number;
+}
+
+async function bringTo(order: UpgradeOrder, delivery: Delivery, context: UpgradeContext): Promise<void> {
+  const { home, output, clock } = context;
+  const machine = await readMachine(home).catch(() => undefined);
+  for (const address of [...order.apart]) {
+    if (machine?.address !== address) {
+      output.err(`Warning: server ${address} runs no tasks: run 'gantry upgrade' there, too\n`);
+      continue;
+    }
+    const { version } = delivery.release;
+    const place = { directory: releasesIn(home.data), version };
+    const release = await takeRelease(createReadStream(delivery.archive), place);
+    report(machine.name, await upgradeMachine({ home, release, clock }), output);
+    order.apart.splice(order.apart.indexOf(address), 1);
+  }
+  for (const node of order.servers) await upgradeNode(node, delivery, context);
+  // One by one until the first has shown that it works.
+  const [first, ...others] = order.others;
+  if (first) await upgradeNode(first, delivery, context);
+  const slots = new InFlightLimit(delivery.atOnce);
+  let failure: unknown;
+  await Promise.all(
+    others.map((node) =>
+      slots.run(async () => {
+        if (failure === undefined)
+          await upgradeNode(node, delivery, context).catch((error: unknown) => {
+            failure ??= error;
+          });
+      }),
+    ),
+  );
+  if (failure !== undefined) throw failure;
+}
+
+/** Throws ApiError Conflict when the machine has gone back. */
+async function upgradeNode(
+  node: Node,
+  { release: { version }, archive, size }: Delivery,
+  { ask, clock, output }: UpgradeContext,
+): Promise<void> {
+  const path = `/release?version=${encodeURIComponent(version)}`;
+  const body = createReadStream(archive);
+  (await ask(node, { method: 'PUT', path, length: size, body })).resume();
+  const untilMs = clock.monotonicMs() + patienceMs;
+  for (;;) {
+    await sleep(clock, pollMs);
+    const outcome = await outcomeOn(node, ask);
+    if (outcome?.version === version && outcome.state !== 'trying')
+      return report(node.metadata.name, outcome, output);
+    if (clock.monotonicMs() > untilMs)
+      throw new ApiError(
+        'Timeout',
+        `node ${node.metadata.name} does not say how it went: look at it before you go on`,
+      );
+  }
+}
+
+/** Undefined while its agent is started anew. */
+async function outcomeOn(node: Node, ask: UpgradeContext['ask']): Promise<ReleaseOutcome | undefined> {
+  try {
+    const answer = await ask(node, { method: 'GET', path: '/release' });
+    return JSON.parse((await readBody(answer, 1024 * 1024)).toString()) as ReleaseOutcome;
+  } catch (error) {
+    if (hasReason(error, 'ServiceUnavailable')) return undefined;
+    throw error;
+  }
+}
+
+function report(name: string, { version, state, message = '' }: ReleaseOutcome, output: Output): void {
+  if (state !== 'runs') throw new ApiError('Conflict', `${name} went back to the build before: ${message}`);
+  output.out(`${name} runs ${version}\n`);
+}

@@ -1,0 +1,126 @@
+/**
+ * Has all processes of this machine run from another build. When one does not get well, all go back to the build before.
+ *
+ *   machine.json names the build ──▶ the supervisor starts its processes from there ──▶ well: it is replaced, too
+ *                                                                                  └─▶ not well: the build before
+ */
+import { readdir, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { Node } from '../../api/kinds/resources.ts';
+import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import type { Client } from '../../client/client.ts';
+import { connect } from '../../client/http-client.ts';
+import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/release-requests.ts';
+import { writeJson } from '../local/cluster-home.ts';
+import { installPackages } from '../host/machine.ts';
+import { isAlive, signal } from '../host/process-identity.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from '../install/machine-home.ts';
+import { packagesOf } from '../install/machine-parts.ts';
+import { replaceSupervisor } from '../install/started-machine.ts';
+import { PartFailure, waitFor } from '../readiness.ts';
+import { readParts } from '../supervisor.ts';
+import { versionOf } from './release.ts';
+
+const timeoutMs = 60_000;
+/** So long all processes have to run without one being started again. */
+const steadyMs = 3_000;
+
+export interface Upgrade {
+  home: MachineHome;
+  /** The build: a directory named after its version. */
+  release: string;
+  clock: Clock;
+}
+
+/** Writes down how it went, too. */
+export async function upgradeMachine({ home, release, clock }: Upgrade): Promise<ReleaseOutcome> {
+  const version = basename(release);
+  const tell = async (outcome: Omit<ReleaseOutcome, 'version'>): Promise<ReleaseOutcome> => {
+    await writeJson(outcomeFile(home.data), { version, ...outcome });
+    return { version, ...outcome };
+  };
+  const machine = await readMachine(home);
+  if (!machine)
+    throw new ApiError('NotFound', `${home.recordFile} is not there: this machine is in no cluster`);
+  await tell({ state: 'trying' });
+  try {
+    await versionOf(release);
+    const packages = process.getuid?.() === 0 ? packagesOf(machine) : [];
+    await installPackages(join(release, 'cluster/system-packages.sh'), packages);
+    await runFrom(home, { ...machine, release });
+    await waitUntilWell(home, { machine, version, clock });
+  } catch (error) {
+    await runFrom(home, machine);
+    const log = error instanceof PartFailure && error.logTail ? `\n${error.logTail}` : '';
+    return tell({ state: 'went-back', message: `${messageOf(error)}${log}` });
+  }
+  await replaceSupervisor(home, clock);
+  await removeOthers(home, [release, machine.release]);
+  return tell({ state: 'runs' });
+}
+
+async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void> {
+  await writeJson(home.recordFile, machine);
+  const { supervisor } = await readParts(home);
+  if (!supervisor || !signal(supervisor, 'SIGHUP'))
+    throw new ApiError('ServiceUnavailable', 'nobody looks after the processes of this machine');
+}
+
+interface Expected {
+  machine: MachineRecord;
+  version: string;
+  clock: Clock;
+}
+
+/** Throws PartFailure, naming what does not run. */
+async function waitUntilWell(home: MachineHome, { machine, version, clock }: Expected): Promise<void> {
+  const config = await loadClusterConfig([kubeconfigIn(home, machine.server ? 'admin' : 'node')]);
+  const { servers: _others, ...own } = config;
+  const client = connect(machine.server ? own : config);
+  const [, build = ''] = version.split('+');
+  let pids = '';
+  let sinceMs = clock.monotonicMs();
+  const late = async (): Promise<string | undefined> => {
+    const { parts } = await readParts(home);
+    const dead = Object.entries(parts).find(([, part]) => !isAlive(part))?.[0];
+    const now = JSON.stringify(Object.values(parts).map(({ pid }) => pid));
+    if (dead !== undefined || now !== pids) [pids, sinceMs] = [now, clock.monotonicMs()];
+    const outdated = dead ?? (await outdatedPart(client, machine, build));
+    if (outdated !== undefined) return outdated;
+    return clock.monotonicMs() - sinceMs < steadyMs ? Object.keys(parts)[0] : undefined;
+  };
+  try {
+    await waitFor('supervisor', { home: { ...home, name: machine.cluster }, clock, timeoutMs }, late);
+  } finally {
+    client.close();
+  }
+}
+
+/** One that does not answer as this build yet. */
+async function outdatedPart(
+  client: Client,
+  machine: MachineRecord,
+  build: string,
+): Promise<string | undefined> {
+  if (machine.server) {
+    const { gitVersion = '' } = (await client.raw('/version')) as { gitVersion?: string };
+    if (!gitVersion.endsWith(build)) return 'apiserver';
+  }
+  if (!machine.agent) return undefined;
+  const { status } = await client.get(Node, { name: machine.name });
+  const isWell =
+    status.nodeInfo?.kubeletVersion?.endsWith(build) && isConditionTrue(status.conditions, 'Ready');
+  return isWell ? undefined : `node-${machine.name}`;
+}
+
+/** The build before stays, to go back to. */
+async function removeOthers(home: MachineHome, kept: readonly (string | undefined)[]): Promise<void> {
+  const directory = releasesIn(home.data);
+  for (const name of await readdir(directory)) {
+    const path = join(directory, name);
+    if (path !== outcomeFile(home.data) && !kept.includes(path)) await rm(path, { recursive: true });
+  }
+}

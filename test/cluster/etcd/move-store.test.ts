@@ -1,0 +1,106 @@
+/** From the embedded store into etcd. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { sleep, systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { ContinuedStore } from '../../../api/store/continued-store.ts';
+import { EtcdStore } from '../../../api/store/etcd-store.ts';
+import { openStore } from '../../../api/store/open-store.ts';
+import type { ListOptions, Store } from '../../../api/store/store.ts';
+import { moveStore } from '../../../cluster/etcd/move-store.ts';
+import { TestEtcd } from '../../kit/etcd.ts';
+import { compareAndPut, keysOf, put, remove, write } from '../../store/backend.ts';
+import { storeContract } from '../../store/contract.ts';
+import { WatchRecorder } from '../../store/watch-recorder.ts';
+
+const options = { clock: systemClock, logger: silentLogger };
+let etcd: TestEtcd;
+beforeAll(async () => {
+  etcd = await TestEtcd.start();
+});
+afterAll(() => etcd?.stop());
+
+describe('a moved store', () => {
+  let directory: string;
+  let from: Store;
+  let url: string;
+  let count = 0;
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'gantry-move-'));
+    from = await openStore(`embedded:${directory}`, options);
+    url = `etcd://${etcd.endpoint}?prefix=/move-${++count}/`;
+  });
+  afterEach(async () => {
+    await from.close();
+    await rm(directory, { recursive: true });
+  });
+
+  async function moved(): Promise<Store> {
+    const target = await openStore(url, { ...options, isMoveTarget: true });
+    await moveStore(from, target);
+    await target.close();
+    return openStore(url, options);
+  }
+
+  test('has every key, and its versions are newer than any before', async () => {
+    for (let at = 0; at < 150; at++) await write(from, put(`/a/${at}`, `${at}`));
+    await write(from, put('/large', Buffer.alloc(1_400_000)), remove('/a/0'));
+    const lease = await from.grantLease(60);
+    const last = await write(from, put('/passing', 'x', lease));
+    const to = await moved();
+    expect(await keysOf(to, '/')).toEqual(await keysOf(from, '/'));
+    const { kv } = await to.get('/a/7');
+    expect(kv?.value.toString()).toBe('7');
+    expect(kv?.modRevision).toBeGreaterThan(last);
+    expect((await to.get('/passing')).kv?.leaseId).not.toBe(0);
+    await to.close();
+  });
+
+  test('takes no version from before for one of its own', async () => {
+    const old = await write(from, put('/a', '1'));
+    const to = await moved();
+    expect(await compareAndPut(to, '/a', old, '2')).toMatchObject({ succeeded: false });
+    const { kv } = await to.get('/a');
+    expect(await compareAndPut(to, '/a', kv!.modRevision, '2')).toMatchObject({ succeeded: true });
+    await expect(to.get('/a', { revision: old })).rejects.toMatchObject({ reason: 'Expired' });
+    const recorder = new WatchRecorder();
+    to.watch('/', old, recorder);
+    await expect.poll(() => recorder.error).toMatchObject({ reason: 'Expired' });
+    await to.close();
+  });
+
+  test('that was not moved to its end cannot be used, and the move can be run again', async () => {
+    await write(from, put('/a', '1'));
+    let lists = 0;
+    const list = async (prefix: string, asked: ListOptions) => {
+      if (++lists === 3) throw new Error('power cut');
+      return { ...(await from.list(prefix, asked)), more: true };
+    };
+    const cut = { list, status: () => from.status() } as unknown as Store;
+    const target = await openStore(url, { ...options, isMoveTarget: true });
+    await expect(moveStore(cut, target)).rejects.toThrow('power cut');
+    await target.close();
+    const opened = await openStore(url, options);
+    await expect(opened.get('/a')).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+    await opened.close();
+    const to = await moved();
+    expect(await keysOf(to, '/')).toEqual(['/a']);
+    await expect(moveStore(from, to)).rejects.toMatchObject({ reason: 'Conflict' });
+    await to.close();
+  });
+});
+
+describe('a store that continues another', () => {
+  let stores = 0;
+  storeContract(
+    async () => {
+      const prefix = `/continued-${++stores}/`;
+      const inner = new EtcdStore({ endpoints: [etcd.endpoint], prefix, ...options });
+      const store = new ContinuedStore(inner, async () => 1_000_000);
+      return { store, passTime: (ms) => sleep(systemClock, ms), close: () => store.close() };
+    },
+    { durable: false },
+  );
+});

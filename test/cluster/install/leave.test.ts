@@ -1,0 +1,71 @@
+/** What `gantry leave` does with volume data, on a machine whose cluster cannot be reached. */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { systemClock } from '../../../lib/clock.ts';
+import { writeJson } from '../../../cluster/local/cluster-home.ts';
+import { leaveCluster } from '../../../cluster/install/leave.ts';
+import type { MachineContext } from '../../../cluster/install/machine-context.ts';
+import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
+import type { LeaveFlags } from '../../../cluster/options.ts';
+import { storeVolume } from '../../kit/stored-volume.ts';
+
+let scratch: string;
+let home: MachineHome;
+let volume: string;
+
+beforeEach(async () => {
+  scratch = mkdtempSync(join(tmpdir(), 'gantry-leave-'));
+  home = machineHome({
+    config: join(scratch, 'config'),
+    data: join(scratch, 'data'),
+    run: join(scratch, 'run'),
+  });
+  await createMachineHome(home);
+  // The name is that of a cgroup, which no other test may have.
+  await writeJson(home.recordFile, { cluster: 'c', name: basename(scratch), address: '127.0.0.1' });
+  mkdirSync(join(home.nodeRoot, 'images'), { recursive: true });
+  volume = await storeVolume(home.nodeRoot);
+});
+afterEach(() => rmSync(scratch, { recursive: true }));
+
+/** Gives what it printed. */
+async function leave(flags: Partial<LeaveFlags> = {}): Promise<string> {
+  let printed = '';
+  const print = (text: string): void => void (printed += text);
+  const context = { home, clock: systemClock, output: { out: print, err: print }, isRoot: false };
+  const code = await leaveCluster({ timeout: '1s', ...flags } as LeaveFlags, context as MachineContext);
+  expect(code).toBe(0);
+  return printed;
+}
+
+it('refuses, names the claims, and changes nothing', async () => {
+  await expect(leave()).rejects.toThrow(`  claim shop/data: ${volume}\npass --keep-volumes`);
+  await expect(leave({ keepVolumes: true, deleteVolumes: true })).rejects.toThrow('contradict');
+  expect(existsSync(home.recordFile)).toBe(true);
+});
+
+it.each([{ force: true }, { keepVolumes: true }])(
+  'with %o keeps the data alone, until it is asked to delete it',
+  async (flags) => {
+    expect(await leave(flags)).toContain(`was kept:\n  claim shop/data: ${volume}\n`);
+    expect(readdirSync(scratch)).toEqual(['data']);
+    expect(readdirSync(home.nodeRoot).sort()).toEqual(['persistent', 'volume-records']);
+    await leave(flags);
+    expect(readFileSync(join(volume, 'rows'), 'utf8')).toBe('precious');
+    expect(await leave({ deleteVolumes: true })).toContain('was deleted:\n  claim shop/data');
+    expect(readdirSync(scratch)).toEqual([]);
+  },
+);
+
+it('with --delete-volumes leaves nothing', async () => {
+  await leave({ deleteVolumes: true });
+  expect(readdirSync(scratch)).toEqual([]);
+});
+
+it('needs no flag when the volumes are empty', async () => {
+  rmSync(join(volume, 'rows'));
+  await leave();
+  expect(readdirSync(scratch)).toEqual([]);
+});

@@ -1,0 +1,154 @@
+/** What a machine is to be, from flags, what it is already, and what its network says. */
+import { describe, expect, it } from 'vitest';
+import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { type MachineRecord, machineHome, usualDirectories } from '../../../cluster/install/machine-home.ts';
+import { agentArgs, machineParts } from '../../../cluster/install/machine-parts.ts';
+import { planServer, refuseOtherFamilies } from '../../../cluster/install/plan-machine.ts';
+import { unitText } from '../../../cluster/install/systemd-unit.ts';
+import type { ServerFlags } from '../../../cluster/options.ts';
+import { parseFlags } from '../../../nodeagent/flags.ts';
+
+const home = machineHome(usualDirectories);
+const facts = { hostName: 'Alpha', addresses: ['10.0.0.10', '192.168.1.5'] };
+const installation = { node: '/usr/bin/node', dist: '/opt/gantry/dist' };
+
+function plan(flags: Partial<ServerFlags> = {}, known?: MachineRecord): MachineRecord {
+  const directories = { configDir: '', dataDir: '', runDir: '' };
+  return planServer(known, { wait: '60s', ...directories, ...flags }, { home, facts });
+}
+
+describe('a server', () => {
+  it('is called after its machine, on the address on the way out, and runs tasks', () => {
+    expect(plan()).toEqual({
+      cluster: 'gantry',
+      name: 'alpha',
+      address: '10.0.0.10',
+      server: { port: 6443, store: 'embedded:/var/lib/gantry/store', names: [] },
+      agent: { driver: 'auto', flags: [] },
+    });
+  });
+
+  it('stays as it was in what is not said again', () => {
+    const flags = { port: '7443', agent: false, tlsSan: ['api.example.com'], address: '192.168.1.5' };
+    const known = plan(flags);
+    expect(plan({}, known)).toEqual(known);
+    expect(plan({ agent: true }, known)).toMatchObject({ agent: { driver: 'auto' }, server: { port: 7443 } });
+  });
+
+  it('has an address of each IP family, however that is written', () => {
+    const machine = { ...facts, addresses: ['10.0.0.10', '2001:db8::10'] };
+    const flags = {
+      wait: '60s',
+      configDir: '',
+      dataDir: '',
+      runDir: '',
+      address: '10.0.0.10, 2001:DB8:0::10',
+    };
+    expect(planServer(undefined, flags, { home, facts: machine })).toMatchObject({
+      address: '10.0.0.10',
+      secondAddress: '2001:db8::10',
+    });
+  });
+
+  it('has a store that others can join, where etcd can be had', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
+    expect(machine.server).toMatchObject({
+      store: expect.stringMatching(/^etcd:\/\/10.0.0.10:2379\?/),
+      member: {},
+    });
+    const parts = machineParts(home, machine, { installation, isRoot: true, hasLogs: false });
+    expect(parts[0]).toMatchObject({ name: 'etcd', command: 'etcd' });
+    const alone = planServer(machine, { ...options, store: 'memory' }, { home, facts });
+    expect(alone.server).toEqual({ port: 6443, names: [], store: 'memory' });
+  });
+
+  it('reaches its own etcd member at its new address, and the others as before', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const known = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
+    known.server!.store = known.server!.store.replace(':2379', ':2379,10.0.0.20:2379');
+    const moved = { home, facts: { ...facts, addresses: ['10.0.0.33'] } };
+    expect(() => planServer(known, options, moved)).toThrow('no longer has the address 10.0.0.10');
+    const { server } = planServer(known, { ...options, address: '10.0.0.33' }, moved);
+    expect(server?.store).toBe(known.server!.store.replace('10.0.0.10', '10.0.0.33'));
+  });
+
+  it('runs only its agent once the cluster has removed its etcd member', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
+    machine.server!.member = { isRemoved: true };
+    const parts = machineParts(home, machine, { installation, isRoot: true, hasLogs: false });
+    expect(parts.map(({ name }) => name)).toEqual([`node-${machine.name}`]);
+  });
+
+  it.each<[Partial<ServerFlags>, string]>([
+    [
+      { address: '10.0.0.99' },
+      '--address 10.0.0.99 is not of this machine, which has 10.0.0.10, 192.168.1.5',
+    ],
+    [{ address: 'alpha' }, '--address must be an IP address, or one of each family, not "alpha"'],
+    [{ port: '70000' }, '--port must be a number from 1 to 65535, not "70000"'],
+    [{ nodeName: 'a_b' }, '--node-name "a_b" must be lower case letters'],
+    [{ tlsSan: ['a b'] }, '--tls-san "a b" is neither a name nor an address'],
+    [{ name: 'Prod' }, '--name must be lower case letters'],
+  ])('refuses %j, and names the flag', (flags, message) => {
+    expect(() => plan(flags)).toThrow(message);
+  });
+
+  it('joins with addresses of the families that the cluster has, in their order', () => {
+    const [ipv4, ipv6] = [{ [serviceRangeAnnotation]: 'a' }, { [ipv6RangeAnnotation]: 'b' }];
+    const joins = (annotations: object, ipFamilies: string[] | undefined, ...own: string[]): void => {
+      const [address = '', secondAddress] = own;
+      const machine = { address, ...(secondAddress ? { secondAddress } : {}) };
+      refuseOtherFamilies({ metadata: { annotations }, spec: { ipFamilies } } as never, machine);
+    };
+    const [a, b] = ['10.0.0.10', 'fd00::10'];
+    joins({}, undefined, a);
+    joins(ipv4, undefined, a);
+    joins({ ...ipv4, ...ipv6 }, ['IPv4'], a, b);
+    joins({ ...ipv4, ...ipv6 }, ['IPv6'], b, a);
+    expect(() => joins({ ...ipv4, ...ipv6 }, ['IPv4'], a)).toThrow(
+      'addresses of IPv4 and IPv6: say one of each',
+    );
+    expect(() => joins({ ...ipv4, ...ipv6 }, ['IPv4'], b, a)).toThrow('in this order');
+    expect(() => joins(ipv6, ['IPv6'], a)).toThrow('the cluster has addresses of IPv6');
+  });
+
+  it('does not become another cluster, node, or a server of a cluster that it only runs tasks for', () => {
+    const known = plan({ name: 'prod', nodeName: 'n1' });
+    expect(() => plan({ name: 'test' }, known)).toThrow('a server of cluster prod, not of test');
+    expect(() => plan({ nodeName: 'n2' }, known)).toThrow('this machine is n1');
+    const { server: _server, ...node } = known;
+    expect(() => plan({}, node)).toThrow('this machine is node n1 of cluster prod');
+  });
+});
+
+it('each process has flags that it takes', () => {
+  const machine = plan({ agentFlag: ['cpu-policy=static', 'port=10251'] });
+  const setting = { installation, isRoot: true, hasLogs: false };
+  const parts = machineParts(home, machine, setting);
+  expect(parts.map(({ name }) => name)).toEqual([
+    'apiserver',
+    'controllers',
+    'scheduler',
+    'dashboard',
+    'node-alpha',
+  ]);
+  expect(parseFlags(agentArgs(home, machine, true))).toMatchObject({
+    name: 'alpha',
+    cell: 'gantry',
+    port: 10251,
+    cpuPolicy: 'static',
+    taskCidr: 'auto',
+    rootDirectory: '/var/lib/gantry/node',
+  });
+});
+
+it('the unit names programs and directories as systemd reads them', () => {
+  const directories = { ...usualDirectories, data: '/srv/our data/100%' };
+  const text = unitText(directories, installation);
+  expect(text).toContain(
+    'ExecStart=/usr/bin/node /opt/gantry/dist/cluster/machines/main.js /etc/gantry "/srv/our data/100%%" /run/gantry\n',
+  );
+  expect(text).toContain('KillMode=process');
+});

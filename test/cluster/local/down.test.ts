@@ -1,0 +1,87 @@
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { PersistentVolume } from '../../../api/kinds/resources.ts';
+import { systemClock, VirtualClock } from '../../../lib/clock.ts';
+import { mergeContext } from '../../../client/access/kubeconfig-file.ts';
+import { type ClusterHome, clusterHome, createHome, writeJson } from '../../../cluster/local/cluster-home.ts';
+import { down } from '../../../cluster/local/down.ts';
+import { withMachineLock } from '../../../cluster/local/machine-lock.ts';
+import { commandLine } from '../../cli/command-line.ts';
+import { eventually } from '../../kit/eventually.ts';
+import { storeVolume } from '../../kit/stored-volume.ts';
+
+const output = { out: () => {}, err: () => {} };
+
+function scratchDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-down-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+async function newHome(record: object = {}): Promise<ClusterHome> {
+  const home = clusterHome('dev', { home: scratchDirectory(), isRoot: false });
+  await createHome(home);
+  await writeJson(home.recordFile, { name: 'dev', nodes: [], etcd: [], ...record });
+  return home;
+}
+
+it('a cluster is not removed while an up prepares one on this machine, but right after', async () => {
+  const home = await newHome();
+  const clock = new VirtualClock();
+  const ending = await withMachineLock(systemClock, async () => {
+    const removal = down({ name: 'dev' }, { home, clock, output });
+    await eventually('it waits for its turn', () => clock.pendingTimers > 0);
+    expect(existsSync(home.recordFile)).toBe(true);
+    return { removal };
+  });
+  await eventually('its turn has come', async () => {
+    await clock.advance(20);
+    return !existsSync(home.directory);
+  });
+  expect(await ending.removal).toBe(0);
+});
+
+it('every kubeconfig that has the context of a cluster loses it with the cluster', async () => {
+  const directory = scratchDirectory();
+  const kubeconfigs = ['one', 'two'].map((name) => join(directory, name));
+  const home = await newHome({ kubeconfigs });
+  for (const file of kubeconfigs)
+    await mergeContext(file, home.contextName, { server: 'https://127.0.0.1:1', namespace: 'default' });
+  expect(await down({ name: 'dev' }, { home, clock: systemClock, output })).toBe(0);
+  for (const file of kubeconfigs) expect(readFileSync(file, 'utf8')).not.toContain(home.contextName);
+});
+
+it('keeps the data of volumes outside the cluster, with a manifest that a new cluster accepts', async () => {
+  const home = await newHome();
+  await storeVolume(home.path('nodes', 'n2'));
+  let printed = '';
+  const out = (text: string): void => void (printed += text);
+  expect(await down({ name: 'dev' }, { home, clock: systemClock, output: { ...output, out } })).toBe(0);
+  expect(existsSync(home.directory)).toBe(false);
+  const [, path = ''] = /claim shop\/data: (.*)/.exec(printed) ?? [];
+  expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
+  const directory = dirname(path);
+  expect(printed).toContain(`gantry up --agent-flag allow-host-path=${directory}:rw -f ${directory}\n`);
+  expect(printed).toContain(`rm -r ${directory}\n`);
+
+  const line = await commandLine();
+  onTestFinished(() => line.stop());
+  expect(await line.gantry(['apply', '-f', directory])).toMatchObject({ code: 0, err: '' });
+  const { spec } = await line.cluster.client.get(PersistentVolume, { name: 'pvc-1' });
+  expect(spec).toMatchObject({ local: { path }, claimRef: { namespace: 'shop', name: 'data' } });
+});
+
+it('deletes the data of volumes with --delete-volumes, and leaves it in place with --keep-data', async () => {
+  const home = await newHome();
+  const path = await storeVolume(home.path('nodes', 'n2'));
+  const context = { home, clock: systemClock, output };
+  await expect(down({ name: 'dev', keepData: true, deleteVolumes: true }, context)).rejects.toThrow(
+    'contradict',
+  );
+  await down({ name: 'dev', keepData: true }, context);
+  expect(existsSync(join(path, 'rows'))).toBe(true);
+  await down({ name: 'dev', deleteVolumes: true }, context);
+  expect(readdirSync(dirname(home.directory))).toEqual([]);
+});

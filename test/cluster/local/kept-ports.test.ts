@@ -1,0 +1,37 @@
+import { afterEach, expect, it } from 'vitest';
+import { KeptPorts, partHasPort } from '../../../cluster/local/kept-ports.ts';
+import { ReservedPorts } from '../../../cluster/host/ports.ts';
+import { identify } from '../../../cluster/host/process-identity.ts';
+import { freePorts } from '../../kit/free-port.ts';
+
+const kept = new KeptPorts();
+const others = new ReservedPorts();
+afterEach(async () => {
+  others.release();
+  await kept.keep([]);
+});
+
+it('another cluster does not get the port of a part that is just being started again', async () => {
+  const [port = 0] = await freePorts(1);
+  await kept.keep([port]);
+  expect(await others.tryReserve(port)).toBe(false);
+  await kept.keep([]);
+  expect(await others.tryReserve(port)).toBe(true);
+});
+
+it('a port that somebody has reserved is kept as soon as it is released', async () => {
+  const [port = 0] = await freePorts(1);
+  await others.tryReserve(port);
+  await kept.keep([port]);
+  others.release();
+  await kept.keep([port]);
+  expect(await others.tryReserve(port)).toBe(false);
+});
+
+it('the part that is down finds its port again, while there is a supervisor that keeps it', async () => {
+  const [port = 0] = await freePorts(1);
+  const supervisor = identify(process.pid)!;
+  await kept.keep([port]);
+  expect(await partHasPort({ supervisor, parts: {} }, 'apiserver', port)).toBe(true);
+  expect(await partHasPort({ parts: {} }, 'apiserver', port)).toBe(false);
+});

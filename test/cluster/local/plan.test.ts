@@ -1,0 +1,172 @@
+import { resolve } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
+import { ReservedPorts } from '../../../cluster/host/ports.ts';
+import { partsOf } from '../../../cluster/local/parts.ts';
+import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
+import { freePorts } from '../../kit/free-port.ts';
+
+const home = clusterHome('dev', { home: '/home/ann', isRoot: false });
+
+const runs: Plan['hasPort'] = async () => true;
+
+/** By default of a cluster that does not run. */
+async function plan(
+  flags: Omit<Plan['options'], 'name'>,
+  known?: ClusterRecord,
+  hasPort: Plan['hasPort'] = async () => false,
+): Promise<ClusterRecord> {
+  const ports = new ReservedPorts();
+  const options = { name: home.name, ...flags };
+  const { driver = 'unconfined' } = options;
+  return planCluster({ home, known, options, namespaces: false, driver, hasPort, ports }).finally(() =>
+    ports.release(),
+  );
+}
+
+describe('the plan of a cluster', () => {
+  it('has three nodes on the embedded store when nothing is said', async () => {
+    const record = await plan({});
+    expect(record.nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
+    expect(record.store).toBe('embedded:/home/ann/.gantry/dev/store');
+    expect(new Set(record.nodes.map(({ port }) => port)).size).toBe(3);
+  });
+
+  it('names a port for schedulers of Mesos when any will do: nobody could find port 0', async () => {
+    expect((await plan({ mesos: '0' })).mesosPort).toBeGreaterThan(0);
+  });
+
+  it('keeps the nodes that node pools have fetched, beside its own', async () => {
+    const known = await plan({ nodes: '1' });
+    const machine = { index: 101, agentFlags: ['labels=pool=big'] };
+    const fetched = { ...known.nodes[0]!, name: 'big-1', port: 12_345, machine };
+    const { nodes } = await plan({ nodes: '2' }, { ...known, nodes: [...known.nodes, fetched] });
+    expect(nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'big-1']);
+    const parts = partsOf(home, { ...known, nodes }, { node: 'node', dist: '/dist' });
+    expect(parts.at(-1)?.args.at(-1)).toBe('--labels=pool=big');
+  });
+
+  it('gives no port to two parts, also where many nodes share the network of the machine', async () => {
+    const { apiPort, schedulerMetricsPort, nodes, etcd } = await plan({ nodes: '12', etcd: '3' });
+    const members = etcd.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]);
+    const ports = [apiPort, schedulerMetricsPort, ...nodes.map(({ port }) => port), ...members];
+    expect(new Set(ports).size).toBe(20);
+  });
+
+  it('leaves the controllers out that it is told to, also when it is planned again, and knows their names', async () => {
+    const record = await plan({ nodes: '0' }, await plan({ nodes: '0', controllers: '*,-deployment' }));
+    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    expect(parts[1]?.args.slice(-2)).toEqual(['--controllers', '*,-deployment']);
+    await expect(plan({ controllers: '*,-deployments' })).rejects.toThrow(/no 'deployments'/);
+  });
+
+  it('can be a bare control plane', async () => {
+    const record = await plan({ nodes: '0' });
+    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    expect(parts.map(({ name }) => name)).toEqual(['apiserver', 'controllers', 'scheduler']);
+  });
+
+  it('has the scheduler tell about itself on a free port of this machine alone, for good', async () => {
+    const record = await plan({ nodes: '0' });
+    const scheduler = partsOf(home, record, { node: 'node', dist: '/dist' }).at(-1);
+    expect(scheduler?.args.slice(-2)).toEqual([
+      '--metrics-address',
+      `127.0.0.1:${record.schedulerMetricsPort}`,
+    ]);
+    expect((await plan({}, record)).schedulerMetricsPort).toBe(record.schedulerMetricsPort);
+  });
+
+  it('starts the schedulers it is asked for, each with its profile, and keeps them', async () => {
+    const asked = ['default-scheduler=spread', 'batch=docs/examples/scheduler-profile.yaml'];
+    const record = await plan({}, await plan({ scheduler: asked }));
+    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const flagOf = (part: string, flag: string): string | undefined => {
+      const { args = [] } = parts.find(({ name }) => name === part) ?? {};
+      return args[args.indexOf(flag) + 1];
+    };
+    expect(flagOf('scheduler', '--profile')).toBe('spread');
+    expect(flagOf('scheduler-batch', '--name')).toBe('batch');
+    expect(flagOf('scheduler-batch', '--profile')).toBe(resolve('docs/examples/scheduler-profile.yaml'));
+    await expect(plan({ scheduler: ['batch'] })).rejects.toThrow('must be NAME=PROFILE');
+    await expect(plan({ scheduler: ['batch=fast'] })).rejects.toThrow('no scheduler profile "fast"');
+  });
+
+  it('joins three etcd members into one cluster, started before all else', async () => {
+    const record = await plan({ etcd: '3', nodes: '0' });
+    expect(record.store).toMatch(/^etcd:\/\/127\.0\.0\.1:\d+,127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/);
+    const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
+    expect(first?.name).toBe('etcd-0');
+    expect(first?.args.find((flag) => flag.startsWith('--initial-cluster='))?.split(',')).toHaveLength(3);
+  });
+
+  it.each([
+    { members: '3', isOld: false, peerScheme: 'https' },
+    { members: '1', isOld: true, peerScheme: 'https' },
+    { members: '3', isOld: true, peerScheme: 'http' },
+  ])('uses TLS for etcd, except between peers that stored http URLs: %j', async (each) => {
+    const known = await plan({ etcd: each.members, nodes: '0' });
+    if (each.isOld) for (const member of known.etcd) delete member.peerTls;
+    const record = await plan({ etcd: each.members }, known);
+    const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const { clientPort, peerPort } = known.etcd[0]!;
+    expect(first?.args).toContain(`--listen-client-urls=https://127.0.0.1:${clientPort}`);
+    expect(first?.args).toContain(`--listen-peer-urls=${each.peerScheme}://127.0.0.1:${peerPort}`);
+  });
+
+  it('keeps ports, addresses and store of a cluster that exists', async () => {
+    const known = await plan({ etcd: true });
+    const again = await plan({ nodes: '4' }, known);
+    expect(again.nodes.slice(0, 3)).toEqual(known.nodes);
+    expect(again.etcd).toEqual(known.etcd);
+    expect(again.store).toBe(known.store);
+    expect(again.nodes).toHaveLength(4);
+  });
+
+  it('has names on the machine that another home does not share', async () => {
+    const other = clusterHome('dev', { home: '/home/bob', isRoot: true });
+    const same = clusterHome('dev', { home: '/', gantryHome: '/home/bob/.gantry/', isRoot: true });
+    expect(other.machineName).toMatch(/^dev-[0-9a-f]{6}$/);
+    expect(other.runDirectory).toBe(`/run/gantry/${other.machineName}`);
+    expect(other.machineName).not.toBe(home.machineName);
+    expect(same.machineName).toBe(other.machineName);
+  });
+
+  it.each([{ store: 'etcd://127.0.0.1:2379' }, { nodes: '2' }, { driver: 'oci' }, { etcd: '3' }] as const)(
+    'refuses what a cluster cannot change: %j',
+    async (options) => {
+      const known = await plan({ etcd: true });
+      await expect(plan(options, known)).rejects.toMatchObject({ reason: 'Conflict' });
+      for (const driver of ['unconfined', 'auto'] as const)
+        expect(await plan({ etcd: true, nodes: '3', driver }, known, runs)).toEqual(known);
+    },
+  );
+
+  it('moves the API server of a running cluster when asked to, and every part with it', async () => {
+    const known = await plan({ nodes: '1' });
+    const [port = 0] = await freePorts(1);
+    const moved = await plan({ port: String(port) }, known, runs);
+    expect(await plan({}, known, runs)).toEqual(known);
+    const installation = { node: 'node', dist: '/dist' };
+    const before = partsOf(home, known, installation);
+    for (const [index, part] of partsOf(home, moved, installation).entries())
+      expect(part).not.toEqual(before[index]);
+  });
+
+  it('refuses a flag that the agents do not know', async () => {
+    await expect(plan({ agentFlag: ['cpu-polizy=static'] })).rejects.toThrow(/cpu-polizy/);
+  });
+
+  it.each([
+    ['--nodes', '-1'],
+    ['--nodes', '1.5'],
+    ['--nodes', '101'],
+    ['--nodes', '0x3'],
+  ])('refuses %s %s', (flag, text) => {
+    expect(() => wholeNumber(flag, text, 3, 100)).toThrow(ApiError);
+  });
+
+  it.each(['..', 'a/b', 'UP', '', 'a-name-that-is-much-too-long'])('refuses the cluster name %j', (name) => {
+    expect(() => clusterHome(name, { home: '/home/ann', isRoot: false })).toThrow(ApiError);
+  });
+});
