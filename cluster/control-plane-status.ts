@@ -8,7 +8,7 @@ import {
   controlPlanePath,
   type MemberReport,
   recoveryAdvice,
-} from '../api/kinds/nodes/control-plane.ts';
+} from '../api/kinds/control-plane/control-plane.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
 import { hasReason, messageOf } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';

@@ -1,6 +1,6 @@
 /** What of a node can be offered: what the tasks on it leave. Pure. */
 
-import { requestedRoom } from '../api/kinds/jobs/lent-room.ts';
+import { requestedRoom } from '../api/kinds/scheduling/reclaimed-resources.ts';
 import { takenBesideUnit, takenBeyond, type UnitRoom } from '../api/kinds/reservations/reservation-units.ts';
 import type { Node, Task } from '../api/kinds/resources.ts';
 import { allocatableOf } from '../api/kinds/tasks/devices.ts';

@@ -15,7 +15,7 @@ import type { Server } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { Revocations, revokedMessage } from '../api/kinds/access/revocations.ts';
-import { isDigest } from '../api/kinds/nodes/image-digest.ts';
+import { isDigest } from '../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { ClientConnections, certificateOf } from '../api/meta/certificates/client-connections.ts';
 import type { Logger } from '../lib/logger.ts';

@@ -5,7 +5,7 @@
  *
  * Invariants: the state is as it was afterwards; no move goes against a disruption budget.
  */
-import { bandOf, victimLimit } from '../api/kinds/jobs/priority-bands.ts';
+import { bandOf, victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { gpuMilli } from '../api/kinds/tasks/devices.ts';
 import { areSamePort } from '../api/kinds/tasks/task-request.ts';
 import { fitsWithout, type MovingTools } from './cell-trial.ts';

@@ -3,7 +3,7 @@
  * A decision counts only once the server has taken it; one that fails is dropped: another scheduler was faster,
  * the task is gone, or the call failed.
  */
-import { victimLimit } from '../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
 import { splitKey } from '../api/meta/object-meta.ts';

@@ -12,24 +12,24 @@ import { apiServiceKind } from './custom/api-service.ts';
 import { customResourceDefinitionKind } from './custom/custom-resource-definition.ts';
 import { type AnyKind, anyKind } from './define-kind.ts';
 import { podDisruptionBudgetKind } from './disruptions/pod-disruption-budget.ts';
-import { eventKind } from './event.ts';
-import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './foreign/cluster-policies.ts';
+import { eventKind } from './history/event.ts';
+import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
 import {
   deviceClassKind,
   resourceClaimKind,
   resourceClaimTemplateKind,
   resourceSliceKind,
-} from './foreign/devices.ts';
-import { ingressClassKind, ingressKind } from './foreign/ingress.ts';
-import { ownedAddressKind, serviceRangeKind } from './foreign/service-addresses.ts';
-import { signingRequestKind } from './foreign/signing-request.ts';
+} from './stored-only/devices.ts';
+import { ingressClassKind, ingressKind } from './networking/ingress.ts';
+import { ownedAddressKind, serviceRangeKind } from './networking/service-addresses.ts';
+import { signingRequestKind } from './certificates/signing-request.ts';
 import {
   csiDriverKind,
   csiNodeKind,
   csiStorageCapacityKind,
   volumeAttachmentKind,
   volumeAttributesClassKind,
-} from './foreign/storage.ts';
+} from './stored-only/storage.ts';
 import { tcpRouteKind, tlsRouteKind } from './gateways/connection-routes.ts';
 import { gatewayKind } from './gateways/gateway.ts';
 import { gatewayClassKind } from './gateways/gateway-class.ts';
@@ -37,22 +37,22 @@ import { grpcRouteKind } from './gateways/grpc-route.ts';
 import { httpRouteKind } from './gateways/http-route.ts';
 import { referenceGrantKind } from './gateways/reference-grant.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
-import { frameworkKind } from './jobs/framework.ts';
+import { frameworkKind } from './mesos/framework.ts';
 import { jobKind } from './jobs/job.ts';
-import { offerKind } from './jobs/offer.ts';
-import { priorityClassKind } from './jobs/priority-class.ts';
-import { queueKind } from './jobs/queue.ts';
+import { offerKind } from './mesos/offer.ts';
+import { priorityClassKind } from './scheduling/priority-class.ts';
+import { queueKind } from './scheduling/queue.ts';
 import { workflowKind } from './jobs/workflow.ts';
-import { autoscalerKind } from './limits/horizontal-pod-autoscaler.ts';
-import { limitRangeKind } from './limits/limit-range.ts';
-import { olderAutoscalerKind } from './limits/older-autoscaler.ts';
-import { resourceQuotaKind } from './limits/resource-quota.ts';
-import { newerEventKind } from './newer-event.ts';
-import { leaseKind } from './nodes/lease.ts';
+import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
+import { limitRangeKind } from './quotas/limit-range.ts';
+import { olderAutoscalerKind } from './autoscaling/older-autoscaler.ts';
+import { resourceQuotaKind } from './quotas/resource-quota.ts';
+import { newerEventKind } from './history/newer-event.ts';
+import { leaseKind } from './control-plane/lease.ts';
 import { nodeKind } from './nodes/node.ts';
-import { nodePoolKind } from './nodes/node-pool.ts';
+import { nodePoolKind } from './autoscaling/node-pool.ts';
 import { podKind } from './pods/pod.ts';
-import { networkPolicyKind } from './policies/network-policy.ts';
+import { networkPolicyKind } from './networking/policies/network-policy.ts';
 import { probeKind } from './probes/probe.ts';
 import { reservationKind } from './reservations/reservation.ts';
 import { endpointSliceKind } from './services/endpoint-slice.ts';

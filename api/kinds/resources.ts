@@ -26,19 +26,19 @@ export const CronJob = resource<import('./jobs/cron-job.ts').CronJob>(names.Cron
 export type CronJob = import('./jobs/cron-job.ts').CronJob;
 export const Workflow = resource<import('./jobs/workflow.ts').Workflow>(names.Workflow);
 export type Workflow = import('./jobs/workflow.ts').Workflow;
-export const Queue = resource<import('./jobs/queue.ts').Queue>(names.Queue);
-export type Queue = import('./jobs/queue.ts').Queue;
-export const NodePool = resource<import('./nodes/node-pool.ts').NodePool>(names.NodePool);
-export type NodePool = import('./nodes/node-pool.ts').NodePool;
-export type Machine = import('./nodes/node-pool.ts').Machine;
+export const Queue = resource<import('./scheduling/queue.ts').Queue>(names.Queue);
+export type Queue = import('./scheduling/queue.ts').Queue;
+export const NodePool = resource<import('./autoscaling/node-pool.ts').NodePool>(names.NodePool);
+export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
+export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
 export const Reservation = resource<import('./reservations/reservation.ts').Reservation>(names.Reservation);
 export type Reservation = import('./reservations/reservation.ts').Reservation;
-export const Framework = resource<import('./jobs/framework.ts').Framework>(names.Framework);
-export type Framework = import('./jobs/framework.ts').Framework;
-export const Offer = resource<import('./jobs/offer.ts').Offer>(names.Offer);
-export type Offer = import('./jobs/offer.ts').Offer;
+export const Framework = resource<import('./mesos/framework.ts').Framework>(names.Framework);
+export type Framework = import('./mesos/framework.ts').Framework;
+export const Offer = resource<import('./mesos/offer.ts').Offer>(names.Offer);
+export type Offer = import('./mesos/offer.ts').Offer;
 export const Deployment = resource<import('./workloads/deployment.ts').Deployment>(names.Deployment);
 export type Deployment = import('./workloads/deployment.ts').Deployment;
 export const ReplicaSet = resource<import('./workloads/replica-set.ts').ReplicaSet>(names.ReplicaSet);
@@ -69,8 +69,8 @@ export const Node = resource<import('./nodes/node.ts').Node>(names.Node);
 export type Node = import('./nodes/node.ts').Node;
 export const Namespace = resource<import('./access/namespace.ts').Namespace>(names.Namespace);
 export type Namespace = import('./access/namespace.ts').Namespace;
-export const Event = resource<import('./event.ts').Event>(names.Event);
-export type Event = import('./event.ts').Event;
+export const Event = resource<import('./history/event.ts').Event>(names.Event);
+export type Event = import('./history/event.ts').Event;
 export const ConfigMap = resource<import('./storage/config-map.ts').ConfigMap>(names.ConfigMap);
 export type ConfigMap = import('./storage/config-map.ts').ConfigMap;
 export const Secret = resource<import('./storage/secret.ts').Secret>(names.Secret);
@@ -97,10 +97,10 @@ export const PersistentVolume = resource<import('./storage/persistent-volume.ts'
 export type PersistentVolume = import('./storage/persistent-volume.ts').PersistentVolume;
 export const StorageClass = resource<import('./storage/storage-class.ts').StorageClass>(names.StorageClass);
 export type StorageClass = import('./storage/storage-class.ts').StorageClass;
-export const Lease = resource<import('./nodes/lease.ts').Lease>(names.Lease);
-export type Lease = import('./nodes/lease.ts').Lease;
-export const PriorityClass = resource<import('./jobs/priority-class.ts').PriorityClass>(names.PriorityClass);
-export type PriorityClass = import('./jobs/priority-class.ts').PriorityClass;
+export const Lease = resource<import('./control-plane/lease.ts').Lease>(names.Lease);
+export type Lease = import('./control-plane/lease.ts').Lease;
+export const PriorityClass = resource<import('./scheduling/priority-class.ts').PriorityClass>(names.PriorityClass);
+export type PriorityClass = import('./scheduling/priority-class.ts').PriorityClass;
 export const PodDisruptionBudget = resource<
   import('./disruptions/pod-disruption-budget.ts').PodDisruptionBudget
 >(names.PodDisruptionBudget);
@@ -122,16 +122,16 @@ export type CustomResourceDefinition =
   import('./custom/custom-resource-definition.ts').CustomResourceDefinition;
 
 export const HorizontalPodAutoscaler = resource<
-  import('./limits/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler
+  import('./autoscaling/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler
 >(names.HorizontalPodAutoscaler);
-export type HorizontalPodAutoscaler = import('./limits/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler;
+export type HorizontalPodAutoscaler = import('./autoscaling/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler;
 
-export const ResourceQuota = resource<import('./limits/resource-quota.ts').ResourceQuota>(
+export const ResourceQuota = resource<import('./quotas/resource-quota.ts').ResourceQuota>(
   names.ResourceQuota,
 );
-export type ResourceQuota = import('./limits/resource-quota.ts').ResourceQuota;
-export const LimitRange = resource<import('./limits/limit-range.ts').LimitRange>(names.LimitRange);
-export type LimitRange = import('./limits/limit-range.ts').LimitRange;
+export type ResourceQuota = import('./quotas/resource-quota.ts').ResourceQuota;
+export const LimitRange = resource<import('./quotas/limit-range.ts').LimitRange>(names.LimitRange);
+export type LimitRange = import('./quotas/limit-range.ts').LimitRange;
 export const MutatingWebhookConfiguration = resource<
   import('./admission/mutating-webhook-configuration.ts').MutatingWebhookConfiguration
 >(names.MutatingWebhookConfiguration);
@@ -154,18 +154,18 @@ export const ValidatingAdmissionPolicyBinding = resource<
 >(names.ValidatingAdmissionPolicyBinding);
 export type ValidatingAdmissionPolicyBinding =
   import('./admission/validating-admission-policy-binding.ts').ValidatingAdmissionPolicyBinding;
-export const NetworkPolicy = resource<import('./policies/network-policy.ts').NetworkPolicy>(
+export const NetworkPolicy = resource<import('./networking/policies/network-policy.ts').NetworkPolicy>(
   names.NetworkPolicy,
 );
-export type NetworkPolicy = import('./policies/network-policy.ts').NetworkPolicy;
-export const CertificateSigningRequest = resource<import('./foreign/signing-request.ts').SigningRequest>(
+export type NetworkPolicy = import('./networking/policies/network-policy.ts').NetworkPolicy;
+export const CertificateSigningRequest = resource<import('./certificates/signing-request.ts').SigningRequest>(
   names.CertificateSigningRequest,
 );
-export type CertificateSigningRequest = import('./foreign/signing-request.ts').SigningRequest;
-export const Ingress = resource<import('./foreign/ingress.ts').Ingress>(names.Ingress);
-export type Ingress = import('./foreign/ingress.ts').Ingress;
-export const IngressClass = resource<import('./foreign/ingress.ts').IngressClass>(names.IngressClass);
-export type IngressClass = import('./foreign/ingress.ts').IngressClass;
+export type CertificateSigningRequest = import('./certificates/signing-request.ts').SigningRequest;
+export const Ingress = resource<import('./networking/ingress.ts').Ingress>(names.Ingress);
+export type Ingress = import('./networking/ingress.ts').Ingress;
+export const IngressClass = resource<import('./networking/ingress.ts').IngressClass>(names.IngressClass);
+export type IngressClass = import('./networking/ingress.ts').IngressClass;
 export const GatewayClass = resource<import('./gateways/gateway-class.ts').GatewayClass>(names.GatewayClass);
 export type GatewayClass = import('./gateways/gateway-class.ts').GatewayClass;
 export const Gateway = resource<import('./gateways/gateway.ts').Gateway>(names.Gateway);

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { recoveryAdvice } from '../kinds/nodes/control-plane.ts';
+import { recoveryAdvice } from '../kinds/control-plane/control-plane.ts';
 import { builtinKinds } from '../kinds/registry.ts';
 import { followFiles, rereadMs } from '../meta/certificates/certificate.ts';
 import { systemClock } from '../../lib/clock.ts';

@@ -1,5 +1,5 @@
 /** Who asks: the identity every request carries from authentication to audit, and the identities Gantry itself has. */
-import { ingressProxy } from '../kinds/foreign/ingress-names.ts';
+import { ingressProxy } from '../kinds/networking/ingress-names.ts';
 
 export interface User {
   name: string;

@@ -4,7 +4,7 @@
  * all see the same machine.
  */
 import { execa } from 'execa';
-import type { PeerGroup } from '../../api/kinds/policies/peer-groups.ts';
+import type { PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { peerAddresses } from '../../controllers/network-policy/decide.ts';
 import { decideTable, type PolicyTable } from '../../nodeagent/network/policies/decide-table.ts';

@@ -1,5 +1,5 @@
 /** What a look at the pools of machines takes: a hundred of them, a thousand nodes that are full, ten thousand tasks that wait. */
-import { templateNode } from '../../api/kinds/nodes/pool-template.ts';
+import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../scheduler/core/profile.ts';

@@ -1,5 +1,5 @@
 /** `gantry certificate`: the CA of Ingresses and Gateways, and the commands that `cluster/credentials` implements. */
-import { ownAuthority } from '../../api/kinds/foreign/certificate-names.ts';
+import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/options.ts';

@@ -1,5 +1,5 @@
 /** A node pool as an outline: what it has and is to have, and where each of its machines is. */
-import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
+import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';

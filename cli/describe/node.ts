@@ -1,5 +1,5 @@
 /** A node as an outline: what it is, what it has, and which tasks have how much of it. */
-import { expectedUseOf, roomOf } from '../../api/kinds/jobs/lent-room.ts';
+import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';

@@ -1,5 +1,5 @@
 /** Who was told what of an object, and how that ended. */
-import type { Notification } from '../../api/kinds/alarms/notify.ts';
+import type { Notification } from '../../api/kinds/alerts/notify.ts';
 import { age } from '../../lib/terminal/age.ts';
 import type { Entry } from './outline.ts';
 

@@ -1,5 +1,5 @@
 /** What happened in the cluster, as its journal has it. */
-import type { JournalEntry } from '../../api/kinds/journal-entry.ts';
+import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { Client } from '../../client/client.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';

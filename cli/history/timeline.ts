@@ -1,5 +1,5 @@
 /** `gantry timeline`: what happened between two moments, in the whole cluster or to one object: changes, moves, failures. */
-import { isAbout, type JournalEntry } from '../../api/kinds/journal-entry.ts';
+import { isAbout, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { CommandFunction } from '../command.ts';
 import { parseTargets } from '../../operations/objects/target.ts';

@@ -4,7 +4,7 @@
  */
 
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import type { JournalEntry } from '../../api/kinds/journal-entry.ts';
+import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { accountOf } from '../../api/kinds/tasks/task-account.ts';

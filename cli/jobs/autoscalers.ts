@@ -1,5 +1,5 @@
 /** The HorizontalPodAutoscalers of a workload, and why they give it the size it has. */
-import { metricsCell } from '../../api/kinds/limits/metrics.ts';
+import { metricsCell } from '../../api/kinds/autoscaling/metrics.ts';
 import { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';

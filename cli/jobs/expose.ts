@@ -1,5 +1,5 @@
 /** `gantry expose`: makes a workload reachable from outside by HTTP, under the name of a host. */
-import { acmeRecord, automatic, certificateAnnotation } from '../../api/kinds/foreign/certificate-names.ts';
+import { acmeRecord, automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, Secret, Service } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';

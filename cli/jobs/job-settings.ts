@@ -1,7 +1,7 @@
 /** What a job that follows its settings says of them: for people, and for going back with them. Pure but for `settingsBack`. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
-import { pinsOf, settingsAnnotation, settingsOf, textOfPins } from '../../api/kinds/storage/task-settings.ts';
+import { pinsOf, settingsAnnotation, settingsOf, textOfPins } from '../../api/kinds/tasks/task-settings.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';

@@ -1,5 +1,5 @@
 /** `gantry plan resize`: which jobs ask for more or less than their work needs, and what a change would free. */
-import { sizingOf } from '../../api/kinds/jobs/sized-tasks.ts';
+import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { Job, Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {

@@ -3,7 +3,7 @@
  * whoever runs the command has to be allowed to approve. Without a name, it says only where the cluster is: whoever has it
  * logs in with `gantry login`.
  */
-import { kubernetesSigners } from '../../api/kinds/foreign/signers.ts';
+import { kubernetesSigners } from '../../api/kinds/certificates/signers.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';

@@ -4,7 +4,7 @@
  * granted. A service that may surge has its stand-in elsewhere before its task ends. A `--deadline` is shared out among the bands, and whoever is left when his band's share ends is deleted
  * whatever his budget says. Tasks of jobs of type PerNode stay: they serve the node itself, and would come back to it.
  */
-import { firstToGo } from '../../api/kinds/jobs/priority-bands.ts';
+import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';

@@ -1,5 +1,5 @@
 /** `gantry remove node/n3`: drains and deletes the node, and revokes its certificates. A dead server also loses its etcd member. */
-import { serverPath } from '../../api/kinds/nodes/control-plane.ts';
+import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf, volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';

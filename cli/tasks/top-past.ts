@@ -1,5 +1,5 @@
 /** `gantry top nodes|tasks|jobs --from 6h`: what was used over that time, from what the API server has measured. */
-import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kinds/measurements.ts';
+import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kinds/history/measurements.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';

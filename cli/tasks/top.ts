@@ -1,5 +1,5 @@
 /** `gantry top nodes` and `top tasks`: what is used now, against what there is or was asked for. */
-import { expectedUseOf, lentNames } from '../../api/kinds/jobs/lent-room.ts';
+import { expectedUseOf, lentNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';

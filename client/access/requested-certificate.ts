@@ -4,8 +4,8 @@
  */
 import { webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
-import { gantrySigners, kubernetesSigners, nodeUserPrefix } from '../../api/kinds/foreign/signers.ts';
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
+import { gantrySigners, kubernetesSigners, nodeUserPrefix } from '../../api/kinds/certificates/signers.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { generateKeys, loadX509, privateKeyPem, signingAlgorithm } from '../../api/meta/certificates/x509.ts';

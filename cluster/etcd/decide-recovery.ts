@@ -1,5 +1,5 @@
 /** Whether a server may continue as the only etcd member. Pure. Doing so while a quorum is possible would split the cluster. */
-import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 
 export interface Survivor {
   name: string;

@@ -1,6 +1,6 @@
 /** Which authority signs for the hosts of ways in, on record for the controllers of all servers: whichever leads knows it. */
 import { readFile } from 'node:fs/promises';
-import { acmeRecord } from '../../api/kinds/foreign/certificate-names.ts';
+import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';

@@ -1,7 +1,7 @@
 /** What `gantry server` does about this server's etcd member, before and after it starts the processes. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { recoveryAdvice } from '../../api/kinds/nodes/control-plane.ts';
+import { recoveryAdvice } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { diskShortage } from '../../api/store/etcd-disk.ts';
 import { hasQuorum, membersOf } from '../../api/store/etcd-members.ts';

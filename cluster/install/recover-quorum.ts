@@ -12,7 +12,7 @@ import { closeSync, existsSync, openSync } from 'node:fs';
 import { cp, open, readdir, rename, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import { sleep } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';

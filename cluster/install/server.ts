@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { recoverCommand } from '../../api/kinds/nodes/control-plane.ts';
+import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
 import { diskShortage } from '../../api/store/etcd-disk.ts';

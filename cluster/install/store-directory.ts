@@ -6,7 +6,7 @@ import {
   memberKeyPrefix,
   storeRecord as metadata,
   serversInRecord,
-} from '../../api/kinds/nodes/control-plane.ts';
+} from '../../api/kinds/control-plane/control-plane.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';

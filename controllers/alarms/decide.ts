@@ -2,8 +2,8 @@
  * Who is to be told what of an object. Pure: from its rules, from how it does, and from what its status says was told before,
  * to what the status is to say. What has no entry there has not been noticed; what has one is never noticed again.
  */
-import type { Notification, NotifyRule } from '../../api/kinds/alarms/notify.ts';
-import { type NamedReceiver, receiversOf, shortHash, wordsFor } from '../../api/kinds/alarms/receiver.ts';
+import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
+import { type NamedReceiver, receiversOf, shortHash, wordsFor } from '../../api/kinds/alerts/receiver.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import type { Standing, Trouble } from './trouble.ts';
 

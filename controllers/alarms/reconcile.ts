@@ -3,7 +3,7 @@
  * whoever dies in between has lost nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { NotifyRule } from '../../api/kinds/alarms/notify.ts';
+import type { NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import { CronJob, Job, Probe, type Resource, Task } from '../../api/kinds/resources.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import {

@@ -1,5 +1,5 @@
 /** What the kinds with alarms have in common. */
-import type { AlarmType } from '../../api/kinds/alarms/alarm-types.ts';
+import type { AlarmType } from '../../api/kinds/alerts/alarm-types.ts';
 
 export interface Trouble {
   on: Exclude<AlarmType, 'Recovered'>;

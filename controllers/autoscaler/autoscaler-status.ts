@@ -1,5 +1,5 @@
 /** The status of a HorizontalPodAutoscaler: what was decided, and the metrics it was decided by. Pure. */
-import type { MetricStatus } from '../../api/kinds/limits/metrics.ts';
+import type { MetricStatus } from '../../api/kinds/autoscaling/metrics.ts';
 import type { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';

@@ -3,7 +3,7 @@
  * its autoscaler, as Kubernetes applies them. Pure.
  */
 
-import type { ScalingBehavior, ScalingRules } from '../../api/kinds/scaling-rules.ts';
+import type { ScalingBehavior, ScalingRules } from '../../api/kinds/autoscaling/scaling-rules.ts';
 
 /** Between which numbers, and how fast. */
 export interface ScalingLimits {

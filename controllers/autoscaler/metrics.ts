@@ -8,10 +8,10 @@ import type {
   MetricTarget,
   MetricValue,
   TargetReference,
-} from '../../api/kinds/limits/metrics.ts';
+} from '../../api/kinds/autoscaling/metrics.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import type { ScalingBehavior } from '../../api/kinds/scaling-rules.ts';
+import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
 import { ApiError, asApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';

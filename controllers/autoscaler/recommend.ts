@@ -6,7 +6,7 @@
  *
  * Invariant: fewer replicas are only asked for when every metric is known.
  */
-import type { MetricStatus } from '../../api/kinds/limits/metrics.ts';
+import type { MetricStatus } from '../../api/kinds/autoscaling/metrics.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import { type History, limitReplicas, type ScalingLimits } from './limits.ts';
 

@@ -1,6 +1,6 @@
 /** What an autoscaler scales: anything that has a subresource `scale`, built in or custom. */
 
-import type { TargetReference } from '../../api/kinds/limits/metrics.ts';
+import type { TargetReference } from '../../api/kinds/autoscaling/metrics.ts';
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import { builtinResources, CustomResourceDefinition, type Resource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';

@@ -1,5 +1,5 @@
 /** Approves, or denies, what machines of the cluster ask for themselves (decide-approval.ts). */
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest, Node } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';

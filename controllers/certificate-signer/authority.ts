@@ -10,7 +10,7 @@ import type {
   Pkcs10CertificateRequest,
   SubjectAlternativeNameExtension,
 } from '@peculiar/x509';
-import type { AskedCertificate } from '../../api/kinds/foreign/signers.ts';
+import type { AskedCertificate } from '../../api/kinds/certificates/signers.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
   backdateMs,

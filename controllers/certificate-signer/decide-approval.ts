@@ -11,10 +11,10 @@ import {
   nodeUserPrefix,
   vouchedHosts,
   whyNotSigned,
-} from '../../api/kinds/foreign/signers.ts';
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
+} from '../../api/kinds/certificates/signers.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import type { Task } from '../../api/kinds/resources.ts';
-import { serviceSigner } from '../../api/kinds/task-identity.ts';
+import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
 export interface Verdict {

@@ -1,7 +1,7 @@
 /** What is to be done about a request for a certificate, and until when it is kept. Pure. */
-import { gantrySigners, kubernetesSigners } from '../../api/kinds/foreign/signers.ts';
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
-import { serviceSigner } from '../../api/kinds/task-identity.ts';
+import { gantrySigners, kubernetesSigners } from '../../api/kinds/certificates/signers.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
+import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 
 const hourMs = 3_600_000;

@@ -2,10 +2,10 @@
  * Signs what is asked of Kubernetes' own signers and of Gantry's, once it is approved, and removes requests that nobody needs any
  * more. Without an authority it signs nothing.
  */
-import { gantrySigners, whyNotSigned } from '../../api/kinds/foreign/signers.ts';
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
+import { gantrySigners, whyNotSigned } from '../../api/kinds/certificates/signers.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
-import { serviceSigner } from '../../api/kinds/task-identity.ts';
+import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';

@@ -2,10 +2,10 @@
  * Certificates by which tasks know each other. The node's agent says for which of its tasks it asks, and has the key; who the task is, is
  * found out here: the services that lead to it, and its service account.
  */
-import { serviceAuthority } from '../../api/kinds/foreign/certificate-names.ts';
-import type { SigningRequest } from '../../api/kinds/foreign/signing-request.ts';
+import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
+import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { identityOf, serviceHosts, serviceSigner, taskOfHost } from '../../api/kinds/task-identity.ts';
+import { identityOf, serviceHosts, serviceSigner, taskOfHost } from '../../api/kinds/tasks/service-identity.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { type ParsedRequest, sign } from './authority.ts';

@@ -1,5 +1,5 @@
 /** The cluster's account with an ACME authority. Its key lies in a Secret of kube-system; another authority gets another key. */
-import { acmeRecord } from '../../api/kinds/foreign/certificate-names.ts';
+import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { Secret } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';

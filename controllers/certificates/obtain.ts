@@ -1,5 +1,5 @@
 /** Has an ACME authority sign for hosts: what can be seen to beforehand first, as authorities count what fails. */
-import { challengeAnnotation } from '../../api/kinds/foreign/certificate-names.ts';
+import { challengeAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import type { Accounts } from './account.ts';

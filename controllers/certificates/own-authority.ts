@@ -1,6 +1,6 @@
 /** The cluster's own authority for ways in: signs for hosts when no other authority is named. */
 import { createHash } from 'node:crypto';
-import { ownAuthority } from '../../api/kinds/foreign/certificate-names.ts';
+import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { type Authority, parseRequest, sign } from '../certificate-signer/authority.ts';
 import { openAuthority } from '../certificate-signer/cluster-authority.ts';

@@ -4,7 +4,7 @@
  *
  * Invariant: a Secret that somebody else has made is never written, and no authority is asked before it is on record (attempt.ts).
  */
-import { acmeRecord, certificateStatusAnnotation } from '../../api/kinds/foreign/certificate-names.ts';
+import { acmeRecord, certificateStatusAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, IngressClass, Secret, Task } from '../../api/kinds/resources.ts';
 import { messageOf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { keyOf, splitKey, timestamp } from '../../api/meta/object-meta.ts';

@@ -1,5 +1,5 @@
 /** Where certificates come from, as the operator has written it into the ConfigMap `gantry-acme`. Nothing is asked before somebody has. Pure. */
-import { acmeRecord } from '../../api/kinds/foreign/certificate-names.ts';
+import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ConfigMap } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { certificatesIn, readCertificate } from '../../api/meta/certificates/certificate.ts';

@@ -1,5 +1,5 @@
 /** How far the certificates of an Ingress are, in its annotation: in short for `kubectl get`, then in full for `describe`. */
-import { certificateStatusAnnotation } from '../../api/kinds/foreign/certificate-names.ts';
+import { certificateStatusAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';

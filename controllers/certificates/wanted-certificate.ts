@@ -1,5 +1,5 @@
 /** Which certificate a Secret is to have, by what names it: Ingresses today. A host gets one certificate, for whoever named it first. Pure. */
-import { automatic, certificateAnnotation } from '../../api/kinds/foreign/certificate-names.ts';
+import { automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { Ingress, type Resource } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';

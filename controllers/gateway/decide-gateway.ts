@@ -4,7 +4,7 @@
  *
  * Invariant: everything in `routes` was checked or made here, and is safe in the proxies' files and on their socket.
  */
-import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/foreign/host-claims.ts';
+import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/networking/host-claims.ts';
 import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

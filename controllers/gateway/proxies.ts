@@ -3,7 +3,7 @@
  * as people want it. Pure.
  */
 import { createHash } from 'node:crypto';
-import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Gateway, Job, Service, Task } from '../../api/kinds/resources.ts';
 import { gatewayAnnotation, gatewayLabel, gatewayProxies } from '../../api/kinds/services/gateway-proxies.ts';

@@ -10,10 +10,10 @@ import {
   certificateAnnotation,
   challengeAnnotation,
   isThumbprint,
-} from '../../api/kinds/foreign/certificate-names.ts';
-import { defaultBackendClaim, shareWildcardAnnotation } from '../../api/kinds/foreign/host-claims.ts';
-import { notServedMessage, unsupportedAnnotations } from '../../api/kinds/foreign/ingress-annotations.ts';
-import { ingressClassAnnotation, ingressController } from '../../api/kinds/foreign/ingress-names.ts';
+} from '../../api/kinds/certificates/certificate-names.ts';
+import { defaultBackendClaim, shareWildcardAnnotation } from '../../api/kinds/networking/host-claims.ts';
+import { notServedMessage, unsupportedAnnotations } from '../../api/kinds/networking/ingress-annotations.ts';
+import { ingressClassAnnotation, ingressController } from '../../api/kinds/networking/ingress-names.ts';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

@@ -1,5 +1,5 @@
 /**
- * Which namespace owns each host of the Ingresses: the one with the oldest claim (api/kinds/foreign/host-claims.ts). A wildcard
+ * Which namespace owns each host of the Ingresses: the one with the oldest claim (api/kinds/networking/host-claims.ts). A wildcard
  * rule also reserves the hosts under it, except those that were claimed before it. Pure.
  */
 import {
@@ -9,7 +9,7 @@ import {
   recordedClaims,
   shareWildcardAnnotation,
   tlsClaimPrefix,
-} from '../../api/kinds/foreign/host-claims.ts';
+} from '../../api/kinds/networking/host-claims.ts';
 import type { Ingress } from '../../api/kinds/resources.ts';
 import { byAge } from '../by-age.ts';
 

@@ -2,9 +2,9 @@
  * Whether network policies keep the proxies from the tasks of a backend. What a proxy says to a task of another node comes from the
  * address of its node, which a rule can name only as one. Pure.
  */
-import { isolationOf } from '../../api/kinds/policies/isolation.ts';
-import { allowedBy } from '../../api/kinds/policies/judge.ts';
-import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
+import { isolationOf } from '../../api/kinds/networking/policies/isolation.ts';
+import { allowedBy } from '../../api/kinds/networking/policies/judge.ts';
+import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { familyOf } from '../../lib/ip-address.ts';

@@ -1,6 +1,6 @@
 /** The bearer token for the metrics of the proxies that name routes and Services, and so reveal something of every namespace. */
 import { createHash, randomBytes } from 'node:crypto';
-import { proxyMetricsSecret } from '../../api/kinds/foreign/ingress-names.ts';
+import { proxyMetricsSecret } from '../../api/kinds/networking/ingress-names.ts';
 import { Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

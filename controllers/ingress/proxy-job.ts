@@ -2,7 +2,7 @@
  * The job of the way in: a task with HAProxy and `gantry-ingress` on each node. It is made once and then left as people want it,
  * say with a node selector. Pure.
  */
-import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';

@@ -3,7 +3,7 @@
  * where it is served, and says in an annotation and in events what is wrong with it. What is served, each proxy finds out by itself (proxy/).
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ingressProxy } from '../../api/kinds/foreign/ingress-names.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import {
   EndpointSlice,
   Ingress,

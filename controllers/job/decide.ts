@@ -8,7 +8,7 @@
  *   PerNode   ──▶ plan-per-node.ts
  *   Batch     ──▶ plan-batch.ts
  */
-import { hasUnsent } from '../../api/kinds/alarms/receiver.ts';
+import { hasUnsent } from '../../api/kinds/alerts/receiver.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';

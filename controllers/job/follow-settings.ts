@@ -18,7 +18,7 @@ import {
   settingsAnnotation,
   settingsOf,
   textOfPins,
-} from '../../api/kinds/storage/task-settings.ts';
+} from '../../api/kinds/tasks/task-settings.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

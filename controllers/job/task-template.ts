@@ -13,7 +13,7 @@ import {
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
-import { sizedSpec } from '../../api/kinds/jobs/sized-tasks.ts';
+import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';

@@ -1,5 +1,5 @@
 /** Which addresses the pods have that a rule of a network policy names by their labels. Pure. */
-import { elementsOf, namedPort, type PeerGroup } from '../../api/kinds/policies/peer-groups.ts';
+import { elementsOf, namedPort, type PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { Namespace, Task } from '../../api/kinds/resources.ts';
 import { type FamilyName, familyNames, familyOf } from '../../lib/ip-address.ts';
 import type { EndpointGroup } from '../endpoints/wanted.ts';

@@ -4,13 +4,13 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { systemNamespace } from '../../api/kinds/names.ts';
-import { groupsOf, selects } from '../../api/kinds/policies/isolation.ts';
+import { groupsOf, selects } from '../../api/kinds/networking/policies/isolation.ts';
 import {
   elementsOf,
   ownAddresses,
   type PeerGroup,
   peersLabel,
-} from '../../api/kinds/policies/peer-groups.ts';
+} from '../../api/kinds/networking/policies/peer-groups.ts';
 import { EndpointSlice, Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { managedByLabel } from '../../api/kinds/services/service-labels.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

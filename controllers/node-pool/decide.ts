@@ -3,8 +3,8 @@
  * first, so that whoever goes on after a crash knows of every machine that was ever asked for.
  */
 import { durationMs } from '../../lib/duration.ts';
-import { machinesLacking } from '../../api/kinds/nodes/pool-arrivals.ts';
-import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
+import { machinesLacking } from '../../api/kinds/autoscaling/pool-arrivals.ts';
+import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';
 import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';

@@ -2,7 +2,7 @@
  * Counts what failed, says what happened, and asks for machines as far as that allows: a provider that is broken is asked
  * for ever fewer, and ever more seldom, until a machine joins.
  */
-import { arrivalSecondsAfter } from '../../api/kinds/nodes/pool-arrivals.ts';
+import { arrivalSecondsAfter } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';

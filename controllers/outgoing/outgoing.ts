@@ -3,8 +3,8 @@
  * must not lend the users its place in the network.
  */
 import type { LookupFunction } from 'node:net';
-import { selects } from '../../api/kinds/policies/isolation.ts';
-import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
+import { selects } from '../../api/kinds/networking/policies/isolation.ts';
+import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
 import {
   EndpointSlice,
   NetworkPolicy,

@@ -9,7 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
-import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
+import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/scheduling/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {
   Framework,

@@ -6,7 +6,7 @@
  * gives up its units, so that a Reservation never adds to what a queue can hold.
  */
 
-import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
+import { isStandalone } from '../../api/kinds/scheduling/queued-task.ts';
 import {
   chooseUnit,
   reservationOf,

@@ -12,7 +12,7 @@
  * Invariant: what 2 to 4 give can be there at the same time. Where tasks are still ending, it is reserved for the job
  * until they have ended: nobody else gets the room, and no more tasks end for it.
  */
-import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { Ledger, type QueueTerms } from './ledger.ts';
 

@@ -9,7 +9,7 @@
  */
 import { durationMs } from '../../lib/duration.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import { waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import { isDaily, type Window, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';

@@ -1,6 +1,6 @@
 /** What a workload of Kubernetes allows for the size of its pods: `spec.resources` of its job, in an annotation. */
-import type { JobResources } from '../../api/kinds/jobs/job-sizing.ts';
-import { sizingCauses } from '../../api/kinds/jobs/sizing-rules.ts';
+import type { JobResources } from '../../api/kinds/autoscaling/job-sizing.ts';
+import { sizingCauses } from '../../api/kinds/autoscaling/sizing-rules.ts';
 import { resourcesAnnotation } from '../../api/kinds/names.ts';
 import {
   DaemonSet,

@@ -2,7 +2,7 @@
  * What is known of the use of a job's containers, and how long they were watched. Grows with every look of the controller;
  * time in which nothing was measured neither adds to it nor makes it fade. Pure.
  */
-import { type Fading, type UsageForecast, withUses } from '../../api/kinds/nodes/usage-forecast.ts';
+import { type Fading, type UsageForecast, withUses } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { MeasuredTasks } from './measured.ts';
 
 export interface ContainerEvidence {

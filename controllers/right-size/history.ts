@@ -2,8 +2,8 @@
  * Evidence as a short text in the status of its job, so that it survives the controller. Times are rounded, so that a
  * steady job has a steady text.
  */
-import type { Recommendation } from '../../api/kinds/jobs/job-sizing.ts';
-import type { UsageForecast } from '../../api/kinds/nodes/usage-forecast.ts';
+import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
+import type { UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { ContainerEvidence, Evidence } from './evidence.ts';
 
 /** Peak, then bucket and time in turn. */

@@ -2,7 +2,7 @@
  * What the controller knows of each job between two looks. A job it sees for the first time brings its history along; one
  * that a cron job made begins with what the run before it has learnt.
  */
-import type { Recommendation } from '../../api/kinds/jobs/job-sizing.ts';
+import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import { CronJob, type Job, type Task } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ObjectReader } from '../../client/object-cache.ts';

@@ -14,9 +14,9 @@ import type {
   ContainerRecommendation,
   JobResources,
   Recommendation,
-} from '../../api/kinds/jobs/job-sizing.ts';
-import { boundsOf, type SizedResource, sizedResources } from '../../api/kinds/jobs/sized-tasks.ts';
-import { type Caution, expectedUse, type UsageForecast } from '../../api/kinds/nodes/usage-forecast.ts';
+} from '../../api/kinds/autoscaling/job-sizing.ts';
+import { boundsOf, type SizedResource, sizedResources } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { type Caution, expectedUse, type UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';

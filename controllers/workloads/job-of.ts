@@ -10,7 +10,7 @@ import { followAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
 import { workloadText } from '../../api/kinds/pods/pod-owner.ts';
 import { withGates } from '../../api/kinds/pods/pod-refusals.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { settingsAnnotation } from '../../api/kinds/storage/task-settings.ts';
+import { settingsAnnotation } from '../../api/kinds/tasks/task-settings.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';

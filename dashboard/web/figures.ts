@@ -1,5 +1,5 @@
 /** What the pages show, as data. Pure. */
-import { expectedUseOf, roomOf } from '../../api/kinds/jobs/lent-room.ts';
+import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';

@@ -1,6 +1,6 @@
 /** One task: how it is, the last day of it, what it writes, and what has happened. */
 
-import type { Happening } from '../../api/kinds/journal-entry.ts';
+import type { Happening } from '../../api/kinds/history/journal-entry.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { Actions } from './actions.tsx';

@@ -7,7 +7,7 @@
  * One task at a time: the next goes only when the last one has ended and it was not enough. A hard threshold does not
  * wait for the grace of tasks that end already: they are ranked with the others, and lose it.
  */
-import { bandRank } from '../../api/kinds/jobs/priority-bands.ts';
+import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 import { amountOf, amountText, type Signal, type Threshold } from './thresholds.ts';
 

@@ -7,7 +7,7 @@
  * Invariant: it is over when the deadline is, whatever tasks do. It cannot be taken back: the agent that starts
  * next, with the machine, is ready again. An agent that merely ends leaves its tasks alone.
  */
-import { firstToGo } from '../../api/kinds/jobs/priority-bands.ts';
+import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';

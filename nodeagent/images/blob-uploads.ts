@@ -5,7 +5,7 @@
  */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { isDigest } from '../../api/kinds/nodes/image-digest.ts';
+import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, sendAll } from '../../client/transport/http-server.ts';
 import { readAccess } from './image-access.ts';

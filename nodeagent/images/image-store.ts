@@ -13,7 +13,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isDigest } from '../../api/kinds/nodes/image-digest.ts';
+import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { type ImageName, normalText, parseReference } from '../../api/kinds/tasks/image-reference.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';

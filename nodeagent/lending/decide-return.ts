@@ -7,7 +7,7 @@
  *
  * First goes the lowest band, in it who has more than it asked for, then whose end costs the least work and is enough.
  */
-import { bandRank } from '../../api/kinds/jobs/priority-bands.ts';
+import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatMebibytes, formatMilliCpu } from '../../api/meta/quantity.ts';
 
 export interface Guest {

@@ -8,8 +8,8 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { lentNames, ownsItsRoom } from '../../api/kinds/jobs/lent-room.ts';
-import { usualCaution, usualFading } from '../../api/kinds/nodes/usage-forecast.ts';
+import { lentNames, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { usualCaution, usualFading } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';

@@ -12,7 +12,7 @@ import {
   forecastOf,
   type UsageForecast,
   withUse,
-} from '../../api/kinds/nodes/usage-forecast.ts';
+} from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Amounts } from '../stats/usage-window.ts';
 
 /** A task whose requests are its own, whatever it uses. */

@@ -7,7 +7,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
-import { peersLabel } from '../../api/kinds/policies/peer-groups.ts';
+import { peersLabel } from '../../api/kinds/networking/policies/peer-groups.ts';
 import { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -2,9 +2,9 @@
  * Certificates by which tasks know each other, for `podCertificate` and `clusterTrustBundle` in projected volumes. Keys are made here
  * and go nowhere but into the task's memory. Renewed long before they end, and when a further service leads to the task.
  */
-import { serviceAuthority } from '../../api/kinds/foreign/certificate-names.ts';
+import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, type Service } from '../../api/kinds/resources.ts';
-import { serviceHosts, serviceSigner, taskHost } from '../../api/kinds/task-identity.ts';
+import { serviceHosts, serviceSigner, taskHost } from '../../api/kinds/tasks/service-identity.ts';
 import type { ProjectedSource } from '../../api/kinds/tasks/task-volumes.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';

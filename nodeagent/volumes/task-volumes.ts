@@ -12,7 +12,7 @@
 import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rootCertificates } from '../../api/kinds/names.ts';
-import { pinsOf } from '../../api/kinds/storage/task-settings.ts';
+import { pinsOf } from '../../api/kinds/tasks/task-settings.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { runCommand } from '../command.ts';

@@ -4,7 +4,7 @@
  *
  * Invariant: it begins only where no node is real, and takes away what it has made, also when it is interrupted.
  */
-import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Namespace, Node, NodePool, Task } from '../../api/kinds/resources.ts';

@@ -5,9 +5,9 @@ import {
   judgeConnection,
   type Party,
   type SideVerdict,
-} from '../../api/kinds/policies/connection.ts';
-import type { Protocol } from '../../api/kinds/policies/network-policy.ts';
-import { ownAddresses } from '../../api/kinds/policies/peer-groups.ts';
+} from '../../api/kinds/networking/policies/connection.ts';
+import type { Protocol } from '../../api/kinds/networking/policies/network-policy.ts';
+import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
 import { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -1,5 +1,5 @@
 /** `gantry why nodepool/NAME`: why the pool has as many machines as it has, and what keeps it from what it is to have. */
-import { wantedNodes } from '../../api/kinds/nodes/pool-size.ts';
+import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import { NodePool } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { CommandContext } from '../../cli/command.ts';

@@ -3,7 +3,7 @@
  * An upper bound: whether the tasks really fit is for the filters to say. Pure.
  */
 
-import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';

@@ -1,5 +1,5 @@
 /** Does an event give a refused task hope? Asks the filters that refused it (kube-scheduler's QueueingHint). */
-import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import type { ClusterEvent } from './plugin.ts';

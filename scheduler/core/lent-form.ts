@@ -2,7 +2,7 @@
  * A task as it would be on lent room: the same, but that its cpu and memory come from what others reserve and do not
  * use. To the core these are resources like others, so that all filters, scores and caches hold for both forms.
  */
-import { asLent, lentNames, mayBorrow } from '../../api/kinds/jobs/lent-room.ts';
+import { asLent, lentNames, mayBorrow } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 

@@ -9,7 +9,7 @@
  * tasks that must go for it. A gang that would fall below its minimum goes as a whole: what is left of it would be of no use.
  */
 
-import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { chooseDevices, type DeviceShares, gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { areSamePort } from '../../api/kinds/tasks/task-request.ts';
 import { type Budgets, BudgetUse } from './budgets.ts';

@@ -3,7 +3,7 @@
  * others, all of them, within their budgets. Each that is found counts as gone for the next one, so all of them can
  * go together.
  */
-import { isWorthMachines } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';

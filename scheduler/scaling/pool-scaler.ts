@@ -7,7 +7,7 @@
  * Pure but for its memory of times: the same looks at the same times give the same decisions.
  * Invariant: after a look, the copy is as it was.
  */
-import { isWorthMachines } from '../../api/kinds/jobs/priority-bands.ts';
+import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
 import { Arrivals } from './arrivals.ts';

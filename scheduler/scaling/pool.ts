@@ -5,7 +5,7 @@
  */
 import { durationMs } from '../../lib/duration.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { templateNode } from '../../api/kinds/nodes/pool-template.ts';
+import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
 import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { merged } from '../../api/kinds/policies/address-block.ts';
+import { merged } from '../../api/kinds/networking/policies/address-block.ts';
 import {
   canonicalAddress,
   isInRange,

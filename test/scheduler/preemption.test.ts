@@ -1,7 +1,7 @@
 /** Whom a task displaces. kube-scheduler's own tables are among peers/. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { victimLimit } from '../../api/kinds/jobs/priority-bands.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { feasible } from '../../scheduler/core/plugin.ts';

@@ -1,7 +1,7 @@
 /** What must hold for every cluster and every sequence of events. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bandOf } from '../../api/kinds/jobs/priority-bands.ts';
+import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import type { Batch, Displacement } from '../../scheduler/batch.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';

@@ -4,8 +4,8 @@
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { notificationsShape, notifyShape } from '../alarms/notify.ts';
-import { notifyCauses } from '../alarms/notify-rules.ts';
+import { notificationsShape, notifyShape } from '../alerts/notify.ts';
+import { notifyCauses } from '../alerts/notify-rules.ts';
 import { defineKind } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {

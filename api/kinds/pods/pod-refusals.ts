@@ -5,7 +5,7 @@
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
-import { serviceSigner } from '../task-identity.ts';
+import { serviceSigner } from '../tasks/service-identity.ts';
 
 type Json = Record<string, unknown>;
 

@@ -6,8 +6,8 @@
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { notificationsShape, notifyShape } from '../alarms/notify.ts';
-import { notifyCauses, urlProblem } from '../alarms/notify-rules.ts';
+import { notificationsShape, notifyShape } from '../alerts/notify.ts';
+import { notifyCauses, urlProblem } from '../alerts/notify-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { humanDuration } from '../../../lib/duration.ts';
 import { names } from '../names.ts';

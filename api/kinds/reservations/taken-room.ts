@@ -1,6 +1,6 @@
 /** What tasks have of their node, counted as the record of its allocations does. Free of schemas. */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
-import { requestedRoom } from '../jobs/lent-room.ts';
+import { requestedRoom } from '../scheduling/reclaimed-resources.ts';
 import type { Task } from '../tasks/task.ts';
 import { takenBesideUnit, takenBeyond, unitIn, unitRooms } from './reservation-units.ts';
 

@@ -7,7 +7,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../messages/message-shape.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 import { names } from '../names.ts';
 
 export interface EndpointAddress {

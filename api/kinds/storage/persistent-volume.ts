@@ -11,8 +11,8 @@ import { keepFinalizer } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { foreignVolumeSources } from '../nodes/foreign-volumes.ts';
-import { nodeSelectorTermsShape } from '../placement/task-affinity.ts';
+import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
+import { nodeSelectorTermsShape } from '../scheduling/task-affinity.ts';
 import {
   closedObject,
   kept,

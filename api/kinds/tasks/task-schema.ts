@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { names } from '../names.ts';
-import { gangShape } from '../placement/gang.ts';
+import { gangShape } from '../scheduling/gang.ts';
 import {
   closedObject,
   conditionsShape,

@@ -11,12 +11,12 @@ import {
   affinityShape,
   type NodeSelectorTerm,
   validateAffinity,
-} from '../placement/task-affinity.ts';
+} from '../scheduling/task-affinity.ts';
 import {
   type SpreadConstraint,
   spreadConstraintsShape,
   validateSpread,
-} from '../placement/topology-spread.ts';
+} from '../scheduling/topology-spread.ts';
 import {
   atomic,
   choice,

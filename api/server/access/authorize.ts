@@ -11,7 +11,7 @@
 import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';
 import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
-import { ownAuthority, serviceAuthority } from '../../kinds/foreign/certificate-names.ts';
+import { ownAuthority, serviceAuthority } from '../../kinds/certificates/certificate-names.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { nodeRanges } from '../../kinds/nodes/node-ranges.ts';
 import { ApiError } from '../../meta/api-error.ts';

@@ -3,7 +3,7 @@ import {
   ingressClassAnnotation,
   ingressController,
   proxyMetricsSecret,
-} from '../../kinds/foreign/ingress-names.ts';
+} from '../../kinds/networking/ingress-names.ts';
 import { names } from '../../kinds/names.ts';
 import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -6,13 +6,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import type { Event } from '../../kinds/event.ts';
-import { kubernetesSigners, nodeUserPrefix } from '../../kinds/foreign/signers.ts';
+import type { Event } from '../../kinds/history/event.ts';
+import { kubernetesSigners, nodeUserPrefix } from '../../kinds/certificates/signers.ts';
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
-import { serviceSigner } from '../../kinds/task-identity.ts';
+import { serviceSigner } from '../../kinds/tasks/service-identity.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isAdmin, nodeNameOf, type User } from '../user.ts';
 import type { Verb } from './authorize.ts';

@@ -4,7 +4,7 @@
  */
 
 import { wasIssuedBy } from '../../kinds/access/revocations.ts';
-import { nodeUserPrefix } from '../../kinds/foreign/signers.ts';
+import { nodeUserPrefix } from '../../kinds/certificates/signers.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

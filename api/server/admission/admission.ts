@@ -6,7 +6,7 @@
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
-import { defaultPriorityClassName } from '../../kinds/jobs/priority-bands.ts';
+import { defaultPriorityClassName } from '../../kinds/scheduling/priority-bands.ts';
 import {
   defaultAccount,
   defaultNamespace,

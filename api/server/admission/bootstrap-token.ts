@@ -3,7 +3,7 @@
  * to approve that, or whoever may write secrets in kube-system could make servers of the cluster.
  */
 import { serversGroup, storedToken } from '../../kinds/access/bootstrap-secret.ts';
-import { gantrySigners, kubernetesSigners } from '../../kinds/foreign/signers.ts';
+import { gantrySigners, kubernetesSigners } from '../../kinds/certificates/signers.ts';
 import type { Secret } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -4,7 +4,7 @@ import {
   defaultIngressClassAnnotation,
   ingressClassAnnotation,
   ownIngressClass,
-} from '../../kinds/foreign/ingress-names.ts';
+} from '../../kinds/networking/ingress-names.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';

@@ -11,7 +11,7 @@ import {
   ingressClaims,
   recordedClaims,
   routeClaims,
-} from '../../kinds/foreign/host-claims.ts';
+} from '../../kinds/networking/host-claims.ts';
 import { names } from '../../kinds/names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

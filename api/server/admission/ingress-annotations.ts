@@ -1,5 +1,5 @@
 /** Warns the author of an Ingress that Gantry serves about annotations of other ingress controllers, which have no effect. */
-import { notServedMessage, unsupportedAnnotations } from '../../kinds/foreign/ingress-annotations.ts';
+import { notServedMessage, unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';
 import { names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';

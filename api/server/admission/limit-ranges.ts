@@ -2,8 +2,8 @@
  * What the LimitRanges of a namespace say of a new task or claim: containers that ask for nothing get what is usual, and who
  * asks for too much or too little is refused, in the words of Kubernetes.
  */
-import type { LimitRange, LimitRangeItem } from '../../kinds/limits/limit-range.ts';
-import { withLimitsAsRequests } from '../../kinds/limits/quota-usage.ts';
+import type { LimitRange, LimitRangeItem } from '../../kinds/quotas/limit-range.ts';
+import { withLimitsAsRequests } from '../../kinds/quotas/quota-usage.ts';
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';

@@ -1,12 +1,12 @@
 /**
- * Tasks may have ConfigMaps and Secrets as they were at a revision (kinds/storage/task-settings.ts). Who writes that by hand could read through a
+ * Tasks may have ConfigMaps and Secrets as they were at a revision (api/kinds/tasks/task-settings.ts). Who writes that by hand could read through a
  * task what a Secret was, so only those may who can read it themselves. The job controller writes none but the present ones, and goes back to
  * those that were there.
  */
 import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import { names } from '../../kinds/names.ts';
-import { pinsOf } from '../../kinds/storage/task-settings.ts';
+import { pinsOf } from '../../kinds/tasks/task-settings.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
-import { needsPermission, type PriorityClass } from '../../kinds/jobs/priority-class.ts';
+import { needsPermission, type PriorityClass } from '../../kinds/scheduling/priority-class.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Reservation } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';

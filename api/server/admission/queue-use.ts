@@ -2,7 +2,7 @@
  * Who may use which queue: the namespace's own (its label `gantry.dev/queue`) everybody who may make jobs there, any other
  * only who has the verb `use` on it. Jobs that name none are in that of their namespace. What a queue counts of tasks is
  * for the controllers to change: users can neither put tasks into a queue nor let them grow there. Tasks of frameworks are
- * put there by who launches them. Any other task without a job waits for the queue of its namespace (kinds/jobs/queued-task.ts).
+ * put there by who launches them. Any other task without a job waits for the queue of its namespace (api/kinds/scheduling/queued-task.ts).
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -12,7 +12,7 @@ import {
   queueGate,
   standaloneLabel,
   waitsForQueue,
-} from '../../kinds/jobs/queued-task.ts';
+} from '../../kinds/scheduling/queued-task.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';

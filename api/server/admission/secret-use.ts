@@ -4,7 +4,7 @@
  *
  * Secrets that a task mounts are not checked: as in Kubernetes, permission to run tasks in a namespace includes its Secrets.
  */
-import type { NotifyRule } from '../../kinds/alarms/notify.ts';
+import type { NotifyRule } from '../../kinds/alerts/notify.ts';
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';

@@ -5,8 +5,8 @@ import {
   kubernetesSigners,
   vouchedHosts,
   vouchFor,
-} from '../../kinds/foreign/signers.ts';
-import type { SigningRequest } from '../../kinds/foreign/signing-request.ts';
+} from '../../kinds/certificates/signers.ts';
+import type { SigningRequest } from '../../kinds/certificates/signing-request.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

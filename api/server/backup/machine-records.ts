@@ -5,7 +5,7 @@
 import { bootstrapSecretName } from '../../kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
-import { storeRecord } from '../../kinds/nodes/control-plane.ts';
+import { storeRecord } from '../../kinds/control-plane/control-plane.ts';
 import { removalPrefix } from '../access/removed-nodes.ts';
 import { storeKey } from '../objects/keys.ts';
 

@@ -6,7 +6,7 @@
  * plan check leaves open.
  */
 
-import { mayBorrow, roomOf } from '../../kinds/jobs/lent-room.ts';
+import { mayBorrow, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import type { Task } from '../../kinds/tasks/task.ts';

@@ -5,7 +5,7 @@
  * Invariant: an eviction stands, whether or not its Event can be written.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
-import { type Event, eventKind } from '../../kinds/event.ts';
+import { type Event, eventKind } from '../../kinds/history/event.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { type AnyObject, keyOf, timestamp } from '../../meta/object-meta.ts';

@@ -3,8 +3,8 @@
  * that their leader holds, the store when it has just answered.
  */
 import { names, systemNamespace } from '../../kinds/names.ts';
-import { type ComponentStatus, componentStatusKind } from '../../kinds/nodes/component-status.ts';
-import type { Lease } from '../../kinds/nodes/lease.ts';
+import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
+import type { Lease } from '../../kinds/control-plane/lease.ts';
 import { asApiError } from '../../meta/api-error.ts';
 import { listAnswer, objectAnswer } from '../answers/answer.ts';
 import type { Backend, Call } from '../call.ts';

@@ -12,7 +12,7 @@ import {
   serverPath,
   serversInRecord,
   storeRecord,
-} from '../../kinds/nodes/control-plane.ts';
+} from '../../kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { hostAndPort } from '../../../lib/ip-address.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';

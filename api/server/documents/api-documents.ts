@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { componentStatusKind } from '../../kinds/nodes/component-status.ts';
+import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import { metricsKinds } from '../../kinds/nodes/resource-metrics.ts';
 import { contentTypeOf, negotiate } from '../answers/negotiate.ts';
 import type { KindTable } from '../objects/kind-table.ts';

@@ -2,7 +2,7 @@
  * `GET /journal?from=…&to=…` (milliseconds since the epoch), with `namespace`, `kind`, `name` and `job` as filters, `about=Job/web`
  * for one thing and its tasks, and `notable=true` for what is not everyday: lines of JSON, a JournalEntry each. Who may list the events of a namespace may read of it, but not of the one that had its name before.
  */
-import { isAbout, isNotable, type JournalEntry } from '../../kinds/journal-entry.ts';
+import { isAbout, isNotable, type JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { names } from '../../kinds/names.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import { requireAuthorized } from '../access/authorize.ts';

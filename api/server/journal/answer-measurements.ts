@@ -3,7 +3,7 @@
  * tasks) leave, `from` and `to` in milliseconds since 1970 or the `last` (`10m`), in steps of at least `step` (`10m`). Who may read the objects may read
  * what they used: of the cluster, who may list nodes; of a namespace, who may list its tasks.
  */
-import { type MeasuredThing, type Measurements, measuredThings } from '../../kinds/measurements.ts';
+import { type MeasuredThing, type Measurements, measuredThings } from '../../kinds/history/measurements.ts';
 import { names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import { badParameter, countOf, durationMsOf } from '../../meta/query-values.ts';

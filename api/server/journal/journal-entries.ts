@@ -1,8 +1,8 @@
 /** What of a write is worth a line in the journal. Pure. */
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import type { Event } from '../../kinds/event.ts';
+import type { Event } from '../../kinds/history/event.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
-import type { JournalEntry } from '../../kinds/journal-entry.ts';
+import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { accountOf } from '../../kinds/tasks/task-account.ts';

@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { deflateRawSync, inflateRaw } from 'node:zlib';
-import type { JournalEntry } from '../../kinds/journal-entry.ts';
+import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Logger } from '../../../lib/logger.ts';

@@ -4,7 +4,7 @@
  */
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
-import type { Measure } from '../../kinds/measurements.ts';
+import type { Measure } from '../../kinds/history/measurements.ts';
 
 /** What one thing has at one time. */
 export type Measured = Partial<Record<Measure, number>>;

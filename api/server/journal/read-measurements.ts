@@ -1,5 +1,5 @@
 /** Where measurements are in the store, and how they are read: by the minute for the last hours, in steps of ten minutes for the day. */
-import type { MeasuredThing } from '../../kinds/measurements.ts';
+import type { MeasuredThing } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';
 import { measurementPrefix } from '../objects/keys.ts';

@@ -1,6 +1,6 @@
 /** What the cluster, its nodes, queues, namespaces, jobs and running tasks use, request and may have at this moment. */
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
-import type { MeasuredThing } from '../../kinds/measurements.ts';
+import type { MeasuredThing } from '../../kinds/history/measurements.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';

@@ -6,8 +6,8 @@
  * A body is `k8s\0` and a runtime.Unknown around the object. What is in the messages says protobuf-messages.ts.
  * A field it does not have is refused: an object is read as it was sent, or not at all.
  */
-import { kindMessages } from '../../kinds/messages/message-shape.ts';
-import { type FieldRule, readMessages, type ScalarType } from '../../kinds/messages/notation.ts';
+import { kindMessages } from '../../kinds/protobuf/message-shape.ts';
+import { type FieldRule, readMessages, type ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { microTimestamp, timestamp } from '../../meta/object-meta.ts';
 import type { JsonObject } from '../schema/json-schema.ts';

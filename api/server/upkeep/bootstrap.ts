@@ -9,10 +9,10 @@ import {
   defaultIngressClassAnnotation,
   ingressController,
   ownIngressClass,
-} from '../../kinds/foreign/ingress-names.ts';
-import { ownServiceRange } from '../../kinds/foreign/service-addresses.ts';
+} from '../../kinds/networking/ingress-names.ts';
+import { ownServiceRange } from '../../kinds/networking/service-addresses.ts';
 import { gatewayController, ownGatewayClass } from '../../kinds/gateways/gateway-names.ts';
-import { bands, systemClasses } from '../../kinds/jobs/priority-bands.ts';
+import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
 import {
   apiVersionOf,
   defaultNamespace,

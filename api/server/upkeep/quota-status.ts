@@ -2,8 +2,8 @@
  * Says in the status of every ResourceQuota what is used of it. All API servers count the same, so whoever comes second finds
  * nothing to change.
  */
-import { shownAmount } from '../../kinds/limits/quota-usage.ts';
-import type { ResourceQuota } from '../../kinds/limits/resource-quota.ts';
+import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
+import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import { names } from '../../kinds/names.ts';
 import { hasReason } from '../../meta/api-error.ts';
 import type { Timer } from '../../../lib/clock.ts';

@@ -6,7 +6,7 @@
  */
 
 import { names } from '../../kinds/names.ts';
-import { isDigest } from '../../kinds/nodes/image-digest.ts';
+import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import type { Node } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';

@@ -5,7 +5,7 @@
  * to admit what was deferred. A unit of a reservation runs nothing: it has its new size at once, or is refused it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { lentNames, roomOf } from '../../kinds/jobs/lent-room.ts';
+import { lentNames, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { leftIn, type UnitRoom } from '../../kinds/reservations/reservation-units.ts';

@@ -2,7 +2,7 @@
 import { forbidden } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { durationMs } from '../../../lib/duration.ts';
-import type { JobScale } from '../../kinds/jobs/job-scale.ts';
+import type { JobScale } from '../../kinds/autoscaling/job-scale.ts';
 import { wantedTasks } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job } from '../../kinds/resources.ts';

@@ -16,8 +16,8 @@ import {
   missingAmounts,
   shownAmount,
   usageIn,
-} from '../../kinds/limits/quota-usage.ts';
-import type { ResourceQuota } from '../../kinds/limits/resource-quota.ts';
+} from '../../kinds/quotas/quota-usage.ts';
+import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';

@@ -2,7 +2,7 @@
  * When a receiver is told, and what has become of it. Pure, from what the statuses of its objects say alone: a storm makes one
  * message, and the next a minute later; a receiver that fails is tried ever less often.
  */
-import type { Notification } from '../../../api/kinds/alarms/notify.ts';
+import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Told } from './message.ts';
 

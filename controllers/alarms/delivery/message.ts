@@ -1,6 +1,6 @@
 /** What receivers read: one message for all that is to be told them at a moment. */
-import type { Notification } from '../../../api/kinds/alarms/notify.ts';
-import { shortHash } from '../../../api/kinds/alarms/receiver.ts';
+import type { Notification } from '../../../api/kinds/alerts/notify.ts';
+import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../api/kinds/names.ts';
 import type { Alarmed } from '../decide.ts';
 

@@ -4,7 +4,7 @@
  */
 import { request as plainRequest, validateHeaderName, validateHeaderValue } from 'node:http';
 import { request as secureRequest } from 'node:https';
-import { urlProblem } from '../../../api/kinds/alarms/notify-rules.ts';
+import { urlProblem } from '../../../api/kinds/alerts/notify-rules.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Outgoing, portOf } from '../../outgoing/outgoing.ts';
 

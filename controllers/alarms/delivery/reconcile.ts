@@ -2,8 +2,8 @@
  * Tells receivers what the statuses of their objects say is to be told, and writes there how that ended. Whoever dies in
  * between tells it again, with the same ids.
  */
-import type { Notification } from '../../../api/kinds/alarms/notify.ts';
-import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alarms/receiver.ts';
+import type { Notification } from '../../../api/kinds/alerts/notify.ts';
+import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
 import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { undefinedIfNotFound, messageOf as wordsOfError } from '../../../api/meta/api-error.ts';

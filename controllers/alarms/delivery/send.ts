@@ -1,5 +1,5 @@
 /** Sends a message to a receiver, in the receiver's form. */
-import type { Receiver } from '../../../api/kinds/alarms/receiver.ts';
+import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';

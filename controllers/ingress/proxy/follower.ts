@@ -1,5 +1,5 @@
 /** Follows the objects, and has the driver do what they say: shortly after the first change, in one step with those after it. */
-import { serviceAuthority } from '../../../api/kinds/foreign/certificate-names.ts';
+import { serviceAuthority } from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';

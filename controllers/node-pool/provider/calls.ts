@@ -4,7 +4,7 @@
  * machine.
  */
 import { durationMs } from '../../../lib/duration.ts';
-import type { ProviderCall } from '../../../api/kinds/nodes/node-pool.ts';
+import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Client } from '../../../client/client.ts';

@@ -1,7 +1,7 @@
 /**
  * What a provider is told, and what it may answer.
  */
-import { templateLabels, templateResources } from '../../../api/kinds/nodes/pool-template.ts';
+import { templateLabels, templateResources } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
 import type { ResourceList } from '../../../api/meta/quantity.ts';

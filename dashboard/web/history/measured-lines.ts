@@ -1,7 +1,7 @@
 /** Measurements as the lines of charts, and what happened as their marks. Pure. */
 
-import type { Happening } from '../../../api/kinds/journal-entry.ts';
-import type { Measure, MeasuredThing, Measurements } from '../../../api/kinds/measurements.ts';
+import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
+import type { Measure, MeasuredThing, Measurements } from '../../../api/kinds/history/measurements.ts';
 
 export interface Line {
   label: string;

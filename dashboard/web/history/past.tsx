@@ -5,8 +5,8 @@
  */
 import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
-import type { Happening } from '../../../api/kinds/journal-entry.ts';
-import type { MeasuredThing, Measurements } from '../../../api/kinds/measurements.ts';
+import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
+import type { MeasuredThing, Measurements } from '../../../api/kinds/history/measurements.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { Answer } from '../parts.tsx';
 import { usePolled } from '../polled.ts';

@@ -1,6 +1,6 @@
 /** What happened, as `gantry timeline` tells it, the latest first. */
 
-import type { Happening } from '../../../api/kinds/journal-entry.ts';
+import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
 import { addressOf } from '../address.ts';
 import { Table } from '../parts.tsx';
 import { timeText } from '../time-text.ts';

@@ -1,6 +1,6 @@
 /** Many nodes at once: a square each, by zone and rack, the darker the fuller. Arrow keys go from one to the next. */
 import { useRef, useState } from 'preact/hooks';
-import type { MeasuredSeries, Measurements } from '../../../api/kinds/measurements.ts';
+import type { MeasuredSeries, Measurements } from '../../../api/kinds/history/measurements.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { addressOf } from '../address.ts';
 import { percent } from '../bars.tsx';

@@ -1,5 +1,5 @@
 /** Where nodes stand, and how full they are. Pure. */
-import type { Measure, MeasuredSeries } from '../../../api/kinds/measurements.ts';
+import type { Measure, MeasuredSeries } from '../../../api/kinds/history/measurements.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 
 export const fills = {

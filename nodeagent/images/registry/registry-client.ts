@@ -8,7 +8,7 @@
  * This room: where images are fetched from, and with which logins.
  */
 import type { IncomingMessage } from 'node:http';
-import { isDigest } from '../../../api/kinds/nodes/image-digest.ts';
+import { isDigest } from '../../../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import { digestAs, manifestTypes, maxManifestBytes, sha256 } from '../image-manifest.ts';

@@ -4,7 +4,7 @@
  * set of addresses.
  */
 import { createHash } from 'node:crypto';
-import { blockRanges, merged } from '../../../api/kinds/policies/address-block.ts';
+import { blockRanges, merged } from '../../../api/kinds/networking/policies/address-block.ts';
 import {
   type Allowance,
   type Direction,
@@ -12,8 +12,8 @@ import {
   isolationOf,
   type Peer,
   type PortRange,
-} from '../../../api/kinds/policies/isolation.ts';
-import type { PeerGroup } from '../../../api/kinds/policies/peer-groups.ts';
+} from '../../../api/kinds/networking/policies/isolation.ts';
+import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../../api/kinds/resources.ts';
 import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
 import { type FamilyWords, ofFamily, wordsOf } from '../ip-family.ts';

@@ -5,8 +5,8 @@
  * Invariant: a task's containers start after the rules for its address are in place.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type Direction, isolationOf } from '../../../api/kinds/policies/isolation.ts';
-import { type Attempt, allowedBy } from '../../../api/kinds/policies/judge.ts';
+import { type Direction, isolationOf } from '../../../api/kinds/networking/policies/isolation.ts';
+import { type Attempt, allowedBy } from '../../../api/kinds/networking/policies/judge.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';

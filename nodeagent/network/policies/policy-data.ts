@@ -6,7 +6,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { PeerGroup } from '../../../api/kinds/policies/peer-groups.ts';
+import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import { NetworkPolicy } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';

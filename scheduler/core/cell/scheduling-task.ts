@@ -3,8 +3,8 @@
  * First step on the way: Task → SchedulingTask → queue → scheduleTask → node.
  */
 
-import { asLent } from '../../../api/kinds/jobs/lent-room.ts';
-import type { Gang } from '../../../api/kinds/placement/gang.ts';
+import { asLent } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import type { Gang } from '../../../api/kinds/scheduling/gang.ts';
 import {
   patientAnnotation,
   reservationFor,

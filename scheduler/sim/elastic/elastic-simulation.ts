@@ -10,7 +10,7 @@
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
-import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/nodes/pool-arrivals.ts';
+import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { namespaceKind } from '../../../api/kinds/access/namespace.ts';
 import type { AnyKind } from '../../../api/kinds/define-kind.ts';
 import { anyKind } from '../../../api/kinds/define-kind.ts';
-import { bandOf, priorityClassKind } from '../../../api/kinds/jobs/priority-class.ts';
+import { bandOf, priorityClassKind } from '../../../api/kinds/scheduling/priority-class.ts';
 import { names } from '../../../api/kinds/names.ts';
 import { nodeKind } from '../../../api/kinds/nodes/node.ts';
 import { builtinKinds } from '../../../api/kinds/registry.ts';

@@ -1,6 +1,6 @@
 /** What is remembered of the cluster's life: its journal, and what objects were at a moment of the past. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { JournalEntry } from '../../../api/kinds/journal-entry.ts';
+import type { JournalEntry } from '../../../api/kinds/history/journal-entry.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { boundJournal } from '../../../api/server/journal/journal.ts';
 import { journalPrefix } from '../../../api/server/objects/keys.ts';

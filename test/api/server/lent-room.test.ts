@@ -1,6 +1,6 @@
 /** Lent room (guarantee R6 for each band): lent tasks never take from what others may count on. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { roomOf } from '../../../api/kinds/jobs/lent-room.ts';
+import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Node } from '../../../api/kinds/nodes/node.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';

@@ -1,6 +1,6 @@
 /** A day of measurements: what is kept of it, through restarts and beside other servers, and who may read it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Measurements } from '../../../api/kinds/measurements.ts';
+import type { Measurements } from '../../../api/kinds/history/measurements.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { readMeasured } from '../../../api/server/journal/read-measurements.ts';
 import { measurementPrefix } from '../../../api/server/objects/keys.ts';

@@ -1,7 +1,7 @@
 /** What the status of an object says of its notifications, however long a receiver is away and whatever comes and goes. */
 import { expect, test } from 'vitest';
-import { alarmTypes } from '../../../api/kinds/alarms/alarm-types.ts';
-import type { Notification, NotifyRule } from '../../../api/kinds/alarms/notify.ts';
+import { alarmTypes } from '../../../api/kinds/alerts/alarm-types.ts';
+import type { Notification, NotifyRule } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Alarmed, decideNotifications } from '../../../controllers/alarms/decide.ts';
 import { afterAttempt, decideDelivery } from '../../../controllers/alarms/delivery/decide.ts';

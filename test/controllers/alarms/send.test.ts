@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, BlockList, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Receiver } from '../../../api/kinds/alarms/receiver.ts';
+import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
 import { testCluster } from '../../../cluster/testing/test-cluster.ts';

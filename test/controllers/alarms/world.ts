@@ -1,6 +1,6 @@
 /** The alarm controllers beside those that make jobs, on the real API server and a virtual clock; receivers are kept in a list. */
 
-import type { Receiver } from '../../../api/kinds/alarms/receiver.ts';
+import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Task } from '../../../api/kinds/resources.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';

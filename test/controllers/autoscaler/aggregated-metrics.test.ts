@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { MetricSpec } from '../../../api/kinds/limits/metrics.ts';
+import type { MetricSpec } from '../../../api/kinds/autoscaling/metrics.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';

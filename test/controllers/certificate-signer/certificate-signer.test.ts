@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { SigningRequest } from '../../../api/kinds/foreign/signing-request.ts';
+import type { SigningRequest } from '../../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../../api/kinds/resources.ts';
 import { createCertificateAuthority } from '../../../api/server/access/pki.ts';
 import { endOfRequestMs, secondsOf } from '../../../controllers/certificate-signer/decide.ts';

@@ -1,6 +1,6 @@
 /** Which requests for certificates are approved by themselves. */
 import { expect, it } from 'vitest';
-import type { AskedCertificate } from '../../../api/kinds/foreign/signers.ts';
+import type { AskedCertificate } from '../../../api/kinds/certificates/signers.ts';
 import { decideApproval } from '../../../controllers/certificate-signer/decide-approval.ts';
 
 const nodeClient = 'kubernetes.io/kube-apiserver-client-kubelet';

@@ -1,6 +1,6 @@
 /** Access control that Gantry does not enforce: the protected paths are not served, and the author is told. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { unsupportedAnnotations } from '../../../api/kinds/foreign/ingress-annotations.ts';
+import { unsupportedAnnotations } from '../../../api/kinds/networking/ingress-annotations.ts';
 import { Ingress } from '../../../api/kinds/resources.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';

@@ -1,6 +1,6 @@
 /** Which namespace gets a host, for objects as the real API server stores them. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { hostClaimsAnnotation, shareWildcardAnnotation } from '../../../api/kinds/foreign/host-claims.ts';
+import { hostClaimsAnnotation, shareWildcardAnnotation } from '../../../api/kinds/networking/host-claims.ts';
 import { builtinKinds } from '../../../api/kinds/registry.ts';
 import { GRPCRoute, HTTPRoute, Ingress, Namespace, TCPRoute } from '../../../api/kinds/resources.ts';
 import { VirtualClock } from '../../../lib/clock.ts';

@@ -10,7 +10,7 @@ import {
   Secret,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { pinsOf, settingsAnnotation } from '../../../api/kinds/storage/task-settings.ts';
+import { pinsOf, settingsAnnotation } from '../../../api/kinds/tasks/task-settings.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { settingsBack } from '../../../cli/jobs/job-settings.ts';
 import { followSettings, RecentSettings } from '../../../controllers/job/follow-settings.ts';

@@ -1,6 +1,6 @@
 /** A machine that takes much longer than the others of its pool did. */
 import { beforeEach, expect, test } from 'vitest';
-import { arrivalSecondsAfter } from '../../../api/kinds/nodes/pool-arrivals.ts';
+import { arrivalSecondsAfter } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import { nextLookMs } from '../../../controllers/node-pool/next-look.ts';
 import { newPool, PoolWorld } from './world.ts';
 

@@ -1,6 +1,6 @@
 /** The right-size controller and the job controller on the real API server; the tests tell what tasks use. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { JobResources } from '../../../api/kinds/jobs/job-sizing.ts';
+import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
 import {
   Deployment,
   Event,

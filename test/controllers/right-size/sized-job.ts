@@ -1,6 +1,6 @@
 /** A job whose tasks use what a test says, looked at once a minute as the controller does, on a clock of its own. */
-import type { JobResources } from '../../../api/kinds/jobs/job-sizing.ts';
-import { sizedSpec } from '../../../api/kinds/jobs/sized-tasks.ts';
+import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
+import { sizedSpec } from '../../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { formatBytes, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { usualFading, usualCaution as usualForecast } from '../../../api/kinds/nodes/usage-forecast.ts';
+import { usualFading, usualCaution as usualForecast } from '../../../api/kinds/autoscaling/usage-forecast.ts';
 import {
   type Forecasts,
   followed,

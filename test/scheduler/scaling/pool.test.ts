@@ -1,6 +1,6 @@
 /** What the scheduler makes of a NodePool and its nodes. */
 import { expect, it } from 'vitest';
-import { templateNode } from '../../../api/kinds/nodes/pool-template.ts';
+import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../../api/kinds/resources.ts';
 import { poolOf } from '../../../scheduler/scaling/pool.ts';
 

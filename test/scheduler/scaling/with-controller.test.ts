@@ -1,6 +1,6 @@
 /** What the scheduler decides on pools, carried out by the controller that fetches and returns machines. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { templateNode } from '../../../api/kinds/nodes/pool-template.ts';
+import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';

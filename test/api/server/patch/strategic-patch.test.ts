@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { podDisruptionBudgetKind } from '../../../../api/kinds/disruptions/pod-disruption-budget.ts';
 import { jobKind } from '../../../../api/kinds/jobs/job.ts';
-import { leaseKind } from '../../../../api/kinds/nodes/lease.ts';
+import { leaseKind } from '../../../../api/kinds/control-plane/lease.ts';
 import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { serviceKind } from '../../../../api/kinds/services/service.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';

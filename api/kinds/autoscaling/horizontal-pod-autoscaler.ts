@@ -1,0 +1,133 @@
+/**
+ * HorizontalPodAutoscaler (autoscaling/v2): how many replicas a workload has, by what its pods use. Its controller
+ * (controllers/autoscaler) scales anything that has a subresource `scale`.
+ */
+import type { Cause } from '../../meta/api-error.ts';
+import type { Condition } from '../../meta/conditions.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { forbidden, requiredValue } from '../causes.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
+import { names } from '../names.ts';
+import { behaviorCauses } from './scaling-behavior.ts';
+import { type ScalingBehavior, wholeBehavior } from './scaling-rules.ts';
+import {
+  type MetricSpec,
+  type MetricStatus,
+  type MetricTarget,
+  metricsCell,
+  sourceFields,
+  type TargetReference,
+} from './metrics.ts';
+
+export interface HorizontalPodAutoscaler extends KubeObject {
+  spec: {
+    scaleTargetRef: TargetReference;
+    minReplicas: number;
+    maxReplicas: number;
+    metrics: MetricSpec[];
+    behavior?: ScalingBehavior;
+  };
+  status: {
+    observedGeneration?: number;
+    lastScaleTime?: string;
+    currentReplicas?: number;
+    desiredReplicas: number;
+    currentMetrics?: MetricStatus[];
+    conditions?: Condition[];
+  };
+}
+
+const description = 'How many replicas a workload has, by what its pods use.';
+
+export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
+  ...names.HorizontalPodAutoscaler,
+  description,
+  schema: kindShape(names.HorizontalPodAutoscaler, description),
+  statusSubresource: true,
+  columns: [
+    nameColumn,
+    {
+      name: 'Reference',
+      type: 'string',
+      description: 'What it scales.',
+      cell: ({ spec }) => `${spec.scaleTargetRef?.kind}/${spec.scaleTargetRef?.name}`,
+    },
+    {
+      name: 'Targets',
+      type: 'string',
+      description: 'What is, and what should be.',
+      cell: ({ spec, status }) => metricsCell(spec.metrics, status.currentMetrics),
+    },
+    {
+      name: 'MinPods',
+      type: 'string',
+      description: 'No fewer.',
+      cell: ({ spec }) => String(spec.minReplicas ?? '<unset>'),
+    },
+    {
+      name: 'MaxPods',
+      type: 'string',
+      description: 'No more.',
+      cell: ({ spec }) => String(spec.maxReplicas),
+    },
+    {
+      name: 'Replicas',
+      type: 'string',
+      description: 'How many there are.',
+      cell: ({ status }) => String(status.currentReplicas ?? 0),
+    },
+    ageColumn,
+  ],
+  strategy: {
+    applyDefaults: ({ spec }) => {
+      if (!spec.metrics?.length) spec.metrics = [defaultMetric()];
+      if (spec.behavior) spec.behavior = wholeBehavior(spec.behavior);
+    },
+    validate: ({ spec }) => [
+      ...replicasCauses(spec),
+      ...spec.metrics.flatMap((metric, index) => metricCauses(metric, `spec.metrics[${index}]`)),
+      ...behaviorCauses(spec.behavior, 'spec.behavior'),
+    ],
+  },
+});
+
+const defaultMetric = (): MetricSpec => ({
+  type: 'Resource',
+  resource: { name: 'cpu', target: { type: 'Utilization', averageUtilization: 80 } },
+});
+
+function replicasCauses({ minReplicas, maxReplicas }: HorizontalPodAutoscaler['spec']): Cause[] {
+  return [
+    ...(minReplicas < 1
+      ? [{ field: 'spec.minReplicas', message: 'must be greater than or equal to 1' }]
+      : []),
+    ...(maxReplicas < 1 ? [{ field: 'spec.maxReplicas', message: 'must be greater than 0' }] : []),
+    ...(maxReplicas < minReplicas
+      ? [{ field: 'spec.maxReplicas', message: 'must be greater than or equal to `minReplicas`' }]
+      : []),
+  ];
+}
+
+function metricCauses(metric: MetricSpec, path: string): Cause[] {
+  const field = sourceFields[metric.type];
+  const others = Object.values(sourceFields).filter((name) => name !== field && metric[name]);
+  const source = metric[field];
+  if (!source)
+    return [requiredValue(`${path}.${field}`, 'must populate information for the given metric source')];
+  return [
+    ...others.map((name) => forbidden(`${path}.${name}`, 'must populate the given metric source only')),
+    ...targetCauses(source.target, `${path}.${field}.target`),
+  ];
+}
+
+function targetCauses({ value, averageValue, averageUtilization }: MetricTarget, path: string): Cause[] {
+  const given = [value, averageValue, averageUtilization].filter((each) => each !== undefined);
+  if (given.length === 0)
+    return [requiredValue(path, 'must set either a target value, average value or average utilization')];
+  if (given.length > 1)
+    return [forbidden(path, 'may not set more than one of value, averageValue and averageUtilization')];
+  return averageUtilization !== undefined && averageUtilization < 1
+    ? [{ field: `${path}.averageUtilization`, message: 'must be greater than 0' }]
+    : [];
+}

@@ -1,0 +1,104 @@
+/**
+ * HorizontalPodAutoscaler in the words of autoscaling/v1, which has one for CPU alone: the same object as in
+ * autoscaling/v2, whose other metrics stay as they are when it is written.
+ *
+ * This room: how much there may be of what, in a namespace and of a workload.
+ */
+import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
+import { apiVersionOf, names } from '../names.ts';
+import { autoscalerKind, type HorizontalPodAutoscaler } from './horizontal-pod-autoscaler.ts';
+import type { MetricSpec } from './metrics.ts';
+
+interface OlderAutoscaler extends KubeObject {
+  spec: Omit<HorizontalPodAutoscaler['spec'], 'metrics' | 'behavior'> & {
+    targetCPUUtilizationPercentage?: number;
+  };
+  status: Omit<HorizontalPodAutoscaler['status'], 'currentMetrics' | 'conditions'> & {
+    currentCPUUtilizationPercentage?: number;
+  };
+}
+
+const isCpu = ({ resource }: MetricSpec): boolean =>
+  resource?.name === 'cpu' && resource.target.averageUtilization !== undefined;
+
+function shown(stored: AnyObject): AnyObject {
+  const { spec, status, ...rest } = stored as unknown as HorizontalPodAutoscaler;
+  const { metrics = [], behavior: _behavior, ...common } = spec;
+  const { currentMetrics = [], conditions: _conditions, ...counts } = status ?? { desiredReplicas: 0 };
+  const target = metrics.find(isCpu)?.resource?.target.averageUtilization;
+  const current = currentMetrics.find(({ resource }) => resource?.name === 'cpu')?.resource?.current;
+  const older: OlderAutoscaler = {
+    ...rest,
+    apiVersion: apiVersionOf(names.OlderAutoscaler),
+    spec: { ...common, ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }) },
+    status: {
+      ...counts,
+      ...(current?.averageUtilization === undefined
+        ? {}
+        : { currentCPUUtilizationPercentage: current.averageUtilization }),
+    },
+  };
+  return older as unknown as AnyObject;
+}
+
+function stored(object: AnyObject, before?: AnyObject): AnyObject {
+  const { spec, status, ...rest } = object as unknown as OlderAutoscaler;
+  const old = before as unknown as HorizontalPodAutoscaler | undefined;
+  const { targetCPUUtilizationPercentage: target, ...common } = spec;
+  const { currentCPUUtilizationPercentage: _current, ...counts } = status ?? { desiredReplicas: 0 };
+  const cpu: MetricSpec[] =
+    target === undefined
+      ? []
+      : [
+          {
+            type: 'Resource',
+            resource: { name: 'cpu', target: { type: 'Utilization', averageUtilization: target } },
+          },
+        ];
+  const metrics = old?.spec.metrics ?? [];
+  const at = metrics.findIndex(isCpu);
+  const kept = metrics.filter((metric) => !isCpu(metric));
+  const newer: HorizontalPodAutoscaler = {
+    ...rest,
+    apiVersion: apiVersionOf(names.HorizontalPodAutoscaler),
+    spec: {
+      ...common,
+      metrics: at < 0 ? [...kept, ...cpu] : kept.toSpliced(at, 0, ...cpu),
+      ...(old?.spec.behavior ? { behavior: old.spec.behavior } : {}),
+    },
+    status: { ...old?.status, ...counts },
+  };
+  autoscalerKind.strategy.applyDefaults?.(newer);
+  return newer as unknown as AnyObject;
+}
+
+const newerColumns = autoscalerKind.columns.slice(1, -1) as readonly Column<HorizontalPodAutoscaler>[];
+
+export const olderAutoscalerKind = defineKind<OlderAutoscaler>({
+  ...names.OlderAutoscaler,
+  description: 'How many replicas a workload has, by the CPU that its pods use.',
+  schema: kindShape(
+    names.OlderAutoscaler,
+    'How many replicas a workload has, by the CPU that its pods use.',
+    'OlderAutoscaler',
+  ),
+  statusSubresource: true,
+  view: { show: shown, store: stored },
+  columns: [
+    nameColumn,
+    ...newerColumns.map((column) => ({
+      ...column,
+      cell: (object: OlderAutoscaler, nowMs: number) =>
+        column.cell(stored(object as unknown as AnyObject) as unknown as HorizontalPodAutoscaler, nowMs),
+    })),
+    ageColumn,
+  ],
+  strategy: {
+    validate: (object) =>
+      autoscalerKind.strategy.validate?.(
+        stored(object as unknown as AnyObject) as unknown as HorizontalPodAutoscaler,
+      ) ?? [],
+  },
+});

@@ -1,0 +1,83 @@
+/**
+ * Event of events.k8s.io/v1: the events of core/v1 in the words that newer programs read and write. There is one store
+ * of events; whoever writes one in either form, all see it in both.
+ */
+import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import { type Column, defineKind } from '../define-kind.ts';
+import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
+import { apiVersionOf, names, storedReference } from '../names.ts';
+import { objectShape } from '../shapes.ts';
+
+/** Word of core/v1 → word here; the others are the same. */
+const newerWords: Readonly<Record<string, string>> = {
+  involvedObject: 'regarding',
+  message: 'note',
+  reportingComponent: 'reportingController',
+  source: 'deprecatedSource',
+  firstTimestamp: 'deprecatedFirstTimestamp',
+  lastTimestamp: 'deprecatedLastTimestamp',
+  count: 'deprecatedCount',
+};
+const olderWords = Object.fromEntries(Object.entries(newerWords).map(([older, newer]) => [newer, older]));
+
+interface NewerEvent extends KubeObject {
+  regarding: ObjectReference;
+}
+
+function inWords<T extends object>(object: T, words: Readonly<Record<string, string>>): T {
+  return Object.fromEntries(Object.entries(object).map(([name, value]) => [words[name] ?? name, value])) as T;
+}
+
+function shown(stored: AnyObject): AnyObject {
+  const event = { ...inWords(stored, newerWords), apiVersion: apiVersionOf(names.NewerEvent) };
+  return { ...event, eventTime: timeOf(stored) } as AnyObject;
+}
+
+/** Clients cannot do without it, and events of core/v1 often have only the older times. */
+function timeOf(stored: AnyObject): unknown {
+  const { eventTime, firstTimestamp, metadata } = stored as unknown as Event;
+  return eventTime ?? (firstTimestamp ?? metadata.creationTimestamp)?.replace(/Z$/, '.000000Z') ?? null;
+}
+
+function stored(event: AnyObject, before?: AnyObject): AnyObject {
+  const { eventTime, ...older } = inWords(event, olderWords) as AnyObject & { eventTime?: unknown };
+  const own = before as { eventTime?: unknown } | undefined;
+  const time = own && own.eventTime === undefined && eventTime === timeOf(before!) ? undefined : eventTime;
+  return {
+    ...older,
+    apiVersion: apiVersionOf(names.Event),
+    ...(time === undefined ? {} : { eventTime: time }),
+  } as AnyObject;
+}
+
+const older = eventKind as unknown as { columns: readonly Column<AnyObject>[] };
+
+export const newerEventKind = defineKind<NewerEvent>({
+  ...names.NewerEvent,
+  description: 'Something that happened to an object, in the words of events.k8s.io.',
+  schema: objectShape(
+    names.NewerEvent,
+    inWords(eventFields, newerWords),
+    'Something that happened to an object.',
+  ),
+  statusSubresource: false,
+  view: { show: shown, store: stored },
+  selectableFields: Object.fromEntries(
+    Object.entries(eventKind.selectableFields ?? {}).map(([field, read]) => {
+      const [first = '', ...rest] = field.split('.');
+      return [[newerWords[first] ?? first, ...rest].join('.'), read as never];
+    }),
+  ),
+  columns: older.columns.map((column) => ({
+    ...column,
+    cell: (event, nowMs) => column.cell(stored(event as unknown as AnyObject), nowMs),
+  })),
+  readSelector: (requirements) => aboutStored(requirements, 'regarding'),
+  strategy: {
+    fieldsOutsideGeneration: Object.keys(inWords(eventFields, newerWords)),
+    ...(eventKind.strategy.ttlSeconds === undefined ? {} : { ttlSeconds: eventKind.strategy.ttlSeconds }),
+    applyDefaults: (event) => {
+      event.regarding = storedReference(event.regarding);
+    },
+  },
+});

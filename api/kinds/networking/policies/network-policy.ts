@@ -1,0 +1,118 @@
+/**
+ * NetworkPolicy (networking.k8s.io/v1): who may talk to the pods it selects, and to whom they may.
+ *
+ * This room: what network policies say, and what follows for a connection. Agents make the kernel's rules of it, and `gantry why
+ * connection` its answer.
+ */
+import type { Cause } from '../../../meta/api-error.ts';
+import { networkOf } from '../../../../lib/ip-address.ts';
+import { formatLabelSelector, type LabelSelector } from '../../../meta/label-selector.ts';
+import type { KubeObject } from '../../../meta/object-meta.ts';
+import { forbidden, requiredValue, unsupported } from '../../causes.ts';
+import { messageKind } from '../../stored-only/message-kind.ts';
+import { names } from '../../names.ts';
+import { validateSelector } from '../../selector-rules.ts';
+import { isWithin } from './address-block.ts';
+
+export type Protocol = 'TCP' | 'UDP' | 'SCTP';
+
+export interface PolicyPort {
+  protocol?: Protocol;
+  port?: number | string;
+  endPort?: number;
+}
+export interface IpBlock {
+  cidr: string;
+  except?: string[];
+}
+export interface PolicyPeer {
+  podSelector?: LabelSelector;
+  namespaceSelector?: LabelSelector;
+  ipBlock?: IpBlock;
+}
+export interface NetworkPolicy extends KubeObject {
+  spec?: {
+    podSelector?: LabelSelector;
+    policyTypes?: string[];
+    ingress?: { ports?: PolicyPort[]; from?: PolicyPeer[] }[];
+    egress?: { ports?: PolicyPort[]; to?: PolicyPeer[] }[];
+  };
+}
+
+const directions: readonly string[] = ['Egress', 'Ingress'];
+
+export const networkPolicyKind = messageKind<NetworkPolicy>(names.NetworkPolicy, {
+  description:
+    'Who may talk to the pods it selects, and to whom they may. It holds for those with an address of their own.',
+  columns: [
+    ['Pod-Selector', 'Which pods.', ({ spec }) => formatLabelSelector(spec?.podSelector ?? {}) || '<none>'],
+  ],
+  applyDefaults: ({ spec }) => {
+    if (!spec) return;
+    spec.podSelector ??= {};
+    if (!spec.policyTypes?.length) spec.policyTypes = ['Ingress', ...(spec.egress?.length ? ['Egress'] : [])];
+  },
+  validate: ({ spec = {} }) => [
+    ...validateSelector(spec.podSelector, 'spec.podSelector'),
+    ...(spec.policyTypes ?? []).flatMap((type, at) =>
+      directions.includes(type) ? [] : [unsupported(`spec.policyTypes[${at}]`, type, directions)],
+    ),
+    ...(spec.ingress ?? []).flatMap(({ ports = [], from = [] }, at) => [
+      ...ports.flatMap((port, index) => portCauses(port, `spec.ingress[${at}].ports[${index}]`)),
+      ...from.flatMap((peer, index) => peerCauses(peer, `spec.ingress[${at}].from[${index}]`)),
+    ]),
+    ...(spec.egress ?? []).flatMap(({ ports = [], to = [] }, at) => [
+      ...ports.flatMap((port, index) => portCauses(port, `spec.egress[${at}].ports[${index}]`)),
+      ...to.flatMap((peer, index) => peerCauses(peer, `spec.egress[${at}].to[${index}]`)),
+    ]),
+  ],
+});
+
+function portCauses({ port, endPort }: PolicyPort, field: string): Cause[] {
+  if (typeof port === 'number' && (port < 1 || port > 65535))
+    return [{ field: `${field}.port`, message: 'must be between 1 and 65535, inclusive' }];
+  if (typeof port === 'string' && !/^(?=.*[a-z])(?!.*--)[a-z0-9]([a-z0-9-]{0,13}[a-z0-9])?$/.test(port))
+    return [
+      {
+        field: `${field}.port`,
+        message: 'must be a number, or the name of a port: at most 15 of a-z, 0-9 and -',
+      },
+    ];
+  if (endPort === undefined) return [];
+  const at = `${field}.endPort`;
+  if (typeof port !== 'number')
+    return [
+      forbidden(
+        at,
+        `may not be specified when \`port\` is ${port === undefined ? 'not specified' : 'non-numeric'}`,
+      ),
+    ];
+  if (endPort > 65535) return [{ field: at, message: 'must be between 1 and 65535, inclusive' }];
+  return endPort < port ? [{ field: at, message: 'must be greater than or equal to `port`' }] : [];
+}
+
+function peerCauses({ podSelector, namespaceSelector, ipBlock }: PolicyPeer, field: string): Cause[] {
+  if (!podSelector && !namespaceSelector && !ipBlock) return [requiredValue(field, 'must specify a peer')];
+  if (ipBlock && (podSelector || namespaceSelector))
+    return [forbidden(field, 'may not specify both ipBlock and another peer')];
+  return [
+    ...validateSelector(podSelector, `${field}.podSelector`),
+    ...validateSelector(namespaceSelector, `${field}.namespaceSelector`),
+    ...(ipBlock ? blockCauses(ipBlock, `${field}.ipBlock`) : []),
+  ];
+}
+
+function blockCauses({ cidr, except = [] }: IpBlock, field: string): Cause[] {
+  const wrong = (at: string): Cause => ({
+    field: at,
+    message: 'must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)',
+  });
+  const whole = networkOf(cidr);
+  if (!whole) return [wrong(`${field}.cidr`)];
+  return except.flatMap((part, index) => {
+    const at = `${field}.except[${index}]`;
+    const range = networkOf(part);
+    if (!range) return [wrong(at)];
+    return isWithin(range, whole) ? [] : [{ field: at, message: `must be a strict subset of \`cidr\`` }];
+  });
+}

@@ -1,0 +1,104 @@
+/** The schema of a kind whose fields are told in a table. */
+import Type, { type TSchema } from 'typebox';
+import type { KindNames } from '../names.ts';
+import { nodeSelectorTermsShape } from '../scheduling/task-affinity.ts';
+import {
+  closedObject,
+  conditionsShape,
+  kept,
+  labelSelectorShape,
+  list,
+  objectMetaShape,
+  objectReferenceShape,
+  objectShape,
+  optional,
+  quantities,
+  quantity,
+  stringMap,
+  withDefault,
+} from '../shapes.ts';
+import { certificatesMessages } from './certificates-messages.ts';
+import { devicesMessages } from './devices-messages.ts';
+import { flowControlMessages } from './flow-control-messages.ts';
+import { limitsMessages } from './limits-messages.ts';
+import { networkingMessages } from './networking-messages.ts';
+import { type FieldRule, readMessages, type ScalarType } from './notation.ts';
+import { storageMessages } from './storage-messages.ts';
+
+export const kindMessages = [
+  networkingMessages,
+  storageMessages,
+  devicesMessages,
+  flowControlMessages,
+  certificatesMessages,
+  limitsMessages,
+].join('\n');
+
+const table = readMessages(kindMessages);
+
+/** Messages that other kinds have as well. */
+const knownShapes: Readonly<Record<string, TSchema>> = {
+  ObjectMeta: objectMetaShape,
+  LabelSelector: labelSelectorShape,
+  ObjectReference: objectReferenceShape,
+  Condition: (conditionsShape as unknown as { items: TSchema }).items,
+  NodeSelector: closedObject({ nodeSelectorTerms: nodeSelectorTermsShape }),
+  Toleration: kept('What of a node is put up with.'),
+  PersistentVolumeSpec: kept('A volume.'),
+  TypedLocalObjectReference: closedObject({
+    apiGroup: optional(Type.String()),
+    kind: Type.String(),
+    name: Type.String(),
+  }),
+};
+
+const scalarShapes: Readonly<Record<ScalarType, TSchema>> = {
+  text: Type.String(),
+  bytes: Type.String({ format: 'byte' }),
+  number: Type.Integer(),
+  flag: Type.Boolean(),
+  time: Type.String({ format: 'date-time' }),
+  microTime: Type.String({ format: 'date-time' }),
+  quantity: quantity('An amount.'),
+  intOrText: Type.Unsafe({
+    anyOf: [{ type: 'integer' }, { type: 'string' }],
+    'x-kubernetes-int-or-string': true,
+  }),
+  json: kept('Whatever its reader knows.'),
+};
+
+/** `message`: where it has another name than its kind. */
+export function kindShape(kindNames: KindNames, description: string, message = kindNames.kind): TSchema {
+  const { metadata: _metadata, status, ...properties } = propertiesOf(message);
+  return objectShape(
+    kindNames,
+    { ...properties, ...(status ? { status: withDefault(status, {}) } : {}) },
+    description,
+  );
+}
+
+function propertiesOf(message: string): Record<string, TSchema> {
+  return Object.assign(
+    {},
+    ...[...(table.get(message)?.values() ?? [])].map((rule) =>
+      rule.form === 'inlined' ? propertiesOf(rule.type) : { [rule.name]: fieldShape(rule) },
+    ),
+  );
+}
+
+function fieldShape({ type, form, keys, words, given, isRequired }: FieldRule): TSchema {
+  const item = {
+    ...(knownShapes[type] ?? scalarShapes[type as ScalarType] ?? closedObject(propertiesOf(type))),
+  };
+  const one = words ? { ...item, enum: words } : item;
+  const shape =
+    form === 'list' ? list(one, '', keys ? { mapKeys: keys } : {}) : form === 'map' ? mapOf(type, one) : one;
+  if (given !== undefined) return withDefault(shape, type === 'text' ? given : JSON.parse(given));
+  return isRequired ? shape : optional(shape);
+}
+
+function mapOf(type: string, item: TSchema): TSchema {
+  if (type === 'text') return stringMap('');
+  if (type === 'quantity') return quantities('');
+  return Type.Unsafe({ type: 'object', additionalProperties: item });
+}

@@ -1,0 +1,69 @@
+/**
+ * LimitRange (core/v1): what containers, pods and claims of a namespace may ask for, and what containers ask for that say
+ * nothing. It counts for what is created after it (api/server/admission/limit-ranges.ts).
+ */
+import type { Cause } from '../../meta/api-error.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { parseQuantity, type ResourceList } from '../../meta/quantity.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
+import { names } from '../names.ts';
+
+export interface LimitRangeItem {
+  type: string;
+  max?: ResourceList;
+  min?: ResourceList;
+  default?: ResourceList;
+  defaultRequest?: ResourceList;
+  maxLimitRequestRatio?: ResourceList;
+}
+
+export interface LimitRange extends KubeObject {
+  spec?: { limits: LimitRangeItem[] };
+}
+
+const description = 'What containers, pods and claims of a namespace may ask for.';
+
+export const limitRangeKind = defineKind<LimitRange>({
+  ...names.LimitRange,
+  description,
+  schema: kindShape(names.LimitRange, description),
+  statusSubresource: false,
+  columns: [nameColumn, { ...ageColumn, name: 'Created At' }],
+  strategy: {
+    applyDefaults: ({ spec }) => {
+      for (const item of spec?.limits ?? []) if (item.type === 'Container') fillContainerItem(item);
+    },
+    validate: ({ spec }) =>
+      (spec?.limits ?? []).flatMap((item, index) => itemCauses(item, `spec.limits[${index}]`)),
+  },
+});
+
+/** What is not said follows from what is: the limit from the most, the request from the limit or the least. */
+function fillContainerItem(item: LimitRangeItem): void {
+  const limit = { ...item.max, ...item.default };
+  const request = { ...item.min, ...limit, ...item.defaultRequest };
+  if (Object.keys(limit).length > 0) item.default = limit;
+  if (Object.keys(request).length > 0) item.defaultRequest = request;
+}
+
+/** Each must not be more than those after it. */
+const inOrder = [
+  ['min', 'min value'],
+  ['defaultRequest', 'default request value'],
+  ['default', 'default value'],
+  ['max', 'max value'],
+] as const;
+
+function itemCauses(item: LimitRangeItem, path: string): Cause[] {
+  return inOrder.flatMap(([field, name], at) =>
+    inOrder.slice(at + 1).flatMap(([other, otherName]) =>
+      Object.entries(item[field] ?? {}).flatMap(([resource, amount]): Cause[] => {
+        const most = item[other]?.[resource];
+        if (most === undefined || parseQuantity(amount).nano <= parseQuantity(most).nano) return [];
+        const message = `${name} ${amount} is greater than ${otherName} ${most}`;
+        return [{ field: `${path}.${field}[${resource}]`, message }];
+      }),
+    ),
+  );
+}

@@ -1,0 +1,50 @@
+/**
+ * A kind that is stored and served for programs and manifests of Kubernetes, and whose fields are told in a table.
+ *
+ * This room: kinds that only their own clients act upon: ingress and storage drivers, device plugins, exporters.
+ */
+import type { KubeObject } from '../../meta/object-meta.ts';
+import {
+  ageColumn,
+  type Column,
+  defineKind,
+  type KindDefinition,
+  nameColumn,
+  type Strategy,
+} from '../define-kind.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
+import type { KindNames } from '../names.ts';
+
+interface MessageKind<T extends KubeObject> extends Strategy<T> {
+  description: string;
+  /** Between the name and the age: their names, what they say, and where it is. */
+  columns?: readonly (readonly [name: string, description: string, cell: Column<T>['cell']])[];
+  selectableFields?: KindDefinition<T>['selectableFields'];
+}
+
+export function messageKind<T extends KubeObject>(
+  names: KindNames,
+  { description, columns = [], selectableFields = {}, ...strategy }: MessageKind<T>,
+): KindDefinition<T> {
+  const schema = kindShape(names, description);
+  return defineKind<T>({
+    ...names,
+    description,
+    schema,
+    statusSubresource: 'status' in (schema as unknown as { properties: object }).properties,
+    columns: [
+      nameColumn,
+      ...columns.map(([name, about, cell]) => ({
+        ...{ name, type: 'string' as const, description: about },
+        cell: (object: T, nowMs: number) => cell(object, nowMs) ?? '',
+      })),
+      ageColumn,
+    ],
+    selectableFields,
+    strategy,
+  });
+}
+
+/** As kubectl shows that nothing is said. */
+export const shown = (value: unknown): string =>
+  value === undefined || value === '' ? '<none>' : String(value);

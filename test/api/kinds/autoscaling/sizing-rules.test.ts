@@ -1,0 +1,33 @@
+import { describe, expect, it } from 'vitest';
+import type { JobResources } from '../../../../api/kinds/autoscaling/job-sizing.ts';
+import { sizingCauses } from '../../../../api/kinds/autoscaling/sizing-rules.ts';
+
+const template = { spec: { containers: [{ name: 'web' }, { name: 'log' }] } };
+
+const problems = (resources: JobResources): string[] =>
+  sizingCauses({ resources, template }).map(({ field, message }) => `${field}: ${message}`);
+
+describe('the size a job allows its tasks', () => {
+  it('has bounds that leave room between them', () => {
+    expect(problems({ mode: 'Auto', min: { cpu: '100m' }, max: { cpu: '1', memory: '2Gi' } })).toEqual([]);
+    expect(problems({ mode: 'Auto', min: { memory: '3Gi' }, max: { memory: '2Gi' } })).toEqual([
+      'spec.resources.min[memory]: must not be more than the max of 2Gi',
+    ]);
+  });
+
+  it('is judged with the bounds of all where a container has only one of its own', () => {
+    const containers = [{ name: 'log', max: { cpu: '50m' } }];
+    expect(problems({ mode: 'Auto', min: { cpu: '100m' }, containers })).toEqual([
+      'spec.resources.containers[0].max[cpu]: must not be less than the min of 100m',
+    ]);
+  });
+
+  it('is of cpu and memory, and of containers there are', () => {
+    const containers = [{ name: 'wbe', max: { cpu: '0' } }];
+    expect(problems({ mode: 'Recommend', max: { pods: '3' }, containers })).toEqual([
+      'spec.resources.max[pods]: only cpu and memory have a right size',
+      'spec.resources.containers[0].name: the template has no container "wbe"',
+      'spec.resources.containers[0].max[cpu]: must be more than nothing',
+    ]);
+  });
+});
