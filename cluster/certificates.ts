@@ -18,7 +18,7 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../api/server/access/pki.ts';
-import { defaultServiceCidr, kubernetesServiceHosts } from '../api/server/upkeep/kubernetes-service-names.ts';
+import { defaultServiceCidr, kubernetesServiceHosts } from '../api/server/reconcilers/kubernetes-service-names.ts';
 import { kubeconfigOf as kubeconfigFor, writeKubeconfig } from '../client/access/kubeconfig-file.ts';
 import { replaceFile } from '../client/access/shared-file.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';

@@ -27,7 +27,7 @@ import { PartFailure } from './readiness.ts';
 import { status as clusterStatus } from './local/status.ts';
 import { up as upCluster } from './local/up.ts';
 
-export { objectiveNames } from '../scheduler/moves/rebalance.ts';
+export { objectiveNames } from '../scheduler/rebalance/rebalance.ts';
 export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
 export { join as joinCluster, leave as leaveCluster, server } from './install/commands.ts';

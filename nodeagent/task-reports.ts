@@ -8,7 +8,7 @@ import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
 import type { Executors } from './executors/executors.ts';
 import { reportHanded } from './executors/handed-report.ts';
-import type { NodeFacts } from './node-facts.ts';
+import type { NodeFacts } from './node/node-facts.ts';
 import { isWorthTelling } from './stats/usage-report.ts';
 import { statusPatch } from './task/status-patch.ts';
 import type { TaskRecord } from './task/task-record.ts';

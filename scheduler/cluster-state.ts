@@ -23,7 +23,7 @@ import { footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts
 import type { Snapshot } from './core/cell/snapshot.ts';
 import { Gangs } from './core/gangs.ts';
 import type { ClusterEvent } from './core/plugin.ts';
-import { type KeptRoom, KeptRooms } from './kept-rooms.ts';
+import { type KeptRoom, KeptRooms } from './backfill/kept-rooms.ts';
 import {
   areAlike,
   assumedOn,

@@ -21,7 +21,7 @@ import { lentForm } from './core/lent-form.ts';
 import { type Preemption, PreemptionIndex } from './core/preemption-index.ts';
 import type { Profile } from './core/profile.ts';
 import type { Decision } from './core/schedule.ts';
-import { backfill } from './ending-room.ts';
+import { backfill } from './backfill/ending-room.ts';
 import {
   type GangDecision,
   type GangPlaces,
@@ -29,10 +29,10 @@ import {
   placeGang,
   type WaitingGang,
 } from './gang-placement.ts';
-import { makeRoomForGang } from './gang-room.ts';
-import type { KeptRoom } from './kept-rooms.ts';
+import { makeRoomForGang } from './backfill/gang-room.ts';
+import type { KeptRoom } from './backfill/kept-rooms.ts';
 import { KnownRefusals } from './known-refusals.ts';
-import { MovingRoom } from './moving-room.ts';
+import { MovingRoom } from './backfill/moving-room.ts';
 import type { QueuedTask, SchedulingQueue } from './queue.ts';
 
 interface Refusal {

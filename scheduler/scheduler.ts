@@ -27,7 +27,7 @@ import { DecisionRing } from './decision-ring.ts';
 import { PendingReporter } from './pending-reporter.ts';
 import { PlanCommitter } from './plan-committer.ts';
 import { recorded } from './recording.ts';
-import { type CellInformer, PoolKeeper } from './scaling/pool-keeper.ts';
+import { type CellInformer, PoolKeeper } from './cluster-autoscaler/pool-keeper.ts';
 import { SchedulerCore } from './scheduler-core.ts';
 import type { PluginFailure } from './user-plugins/isolated-plugin.ts';
 import type { UserPlugins } from './user-plugins/load-plugins.ts';

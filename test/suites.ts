@@ -41,7 +41,7 @@ const slow = [
   'test/scheduler/class-index.test.ts',
   'test/scheduler/sim/elastic-policies.test.ts',
   'test/scheduler/sim/gpu-study.test.ts',
-  'test/store/embedded-crash.test.ts',
+  'test/api/store/embedded-crash.test.ts',
 ];
 
 const smoke = ['test/e2e/smoke.test.ts'];

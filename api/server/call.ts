@@ -20,7 +20,7 @@ import type { ResourcePath } from './http/request-path.ts';
 import type { Metrics } from './metrics.ts';
 import type { KindTable, ServedKind } from './objects/kind-table.ts';
 import type { VersionConverter } from './objects/version-converter.ts';
-import type { SecretKeys } from './sealing/secret-keys.ts';
+import type { SecretKeys } from './encryption/secret-keys.ts';
 import type { WriteStore } from './transactions/transaction-batcher.ts';
 import type { User } from './user.ts';
 import type { WatchCache } from './watch/watch-cache.ts';

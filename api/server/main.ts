@@ -33,9 +33,9 @@ import { readTokenKeys, writeTokenKeys } from './access/token-key-files.ts';
 import { createAgentClient } from './agents/agent-client.ts';
 import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
-import { KeyRing } from './sealing/key-ring.ts';
+import { KeyRing } from './encryption/key-ring.ts';
 import { createApiServer } from './server.ts';
-import { defaultServiceCidr } from './upkeep/kubernetes-service-names.ts';
+import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
 
 interface Flags extends OidcFlags {
   oidcCaFile?: string;

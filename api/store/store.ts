@@ -3,7 +3,7 @@
  *
  * The semantics are etcd's. Every successful transaction that changes something makes exactly one new
  * revision; a failed one, and a delete of nothing, makes none. `memory`, `embedded` and `etcd` implement
- * this and pass one contract suite (test/store/contract.ts); only the API server uses it.
+ * this and pass one contract suite (test/api/store/contract.ts); only the API server uses it.
  *
  * Errors are ApiErrors:
  *   Expired             the revision asked for was compacted (message names the compact revision)

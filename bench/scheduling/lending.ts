@@ -11,7 +11,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.ts';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
-import { Lender } from '../../nodeagent/lending/lender.ts';
+import { Lender } from '../../nodeagent/overcommit/lender.ts';
 import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
 import type { Table } from '../kit/table.ts';

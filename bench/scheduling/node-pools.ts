@@ -3,9 +3,9 @@ import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
-import { CellFork } from '../../scheduler/scaling/cell-fork.ts';
-import { poolOf } from '../../scheduler/scaling/pool.ts';
-import { PoolScaler } from '../../scheduler/scaling/pool-scaler.ts';
+import { CellFork } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { poolOf } from '../../scheduler/cluster-autoscaler/pool.ts';
+import { PoolScaler } from '../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { taskOf } from '../../test/scheduler/cell.ts';
 import type { Table } from '../kit/table.ts';
 

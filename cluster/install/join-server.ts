@@ -10,7 +10,7 @@ import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Service } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { sleep } from '../../lib/clock.ts';
-import { kubernetesServiceName } from '../../api/server/upkeep/kubernetes-service-names.ts';
+import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { membersOf } from '../../api/store/etcd-members.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { defaultServiceCidr } from '../../api/server/upkeep/kubernetes-service-names.ts';
+import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';

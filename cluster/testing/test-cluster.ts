@@ -16,7 +16,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
 import type { ApiRequest, ApiResponse } from '../../api/server/http/request.ts';
-import { KeyRing } from '../../api/server/sealing/key-ring.ts';
+import { KeyRing } from '../../api/server/encryption/key-ring.ts';
 import { type ApiServer, createApiServer } from '../../api/server/server.ts';
 import type { User } from '../../api/server/user.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';

@@ -6,7 +6,7 @@ import { firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate } from '../../client/controller.ts';
-import { leadsTo } from '../autoscaler/waking.ts';
+import { leadsTo } from '../horizontal-autoscaler/waking.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { isTryingOut } from '../job/canary.ts';
 import { isBackToStable } from '../job/revert.ts';

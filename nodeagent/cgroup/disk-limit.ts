@@ -3,7 +3,7 @@ import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 /** Resolves with why the limit that the container has is not kept; undefined: it is, or there is none. */

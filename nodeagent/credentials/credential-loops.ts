@@ -6,8 +6,8 @@ import { followFiles, rereadMs } from '../../api/meta/certificates/certificate.t
 import type { Clock } from '../../lib/clock.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { renewCertificate } from '../../client/access/certificate-renewal.ts';
-import { ownCertificates } from '../node-certificates.ts';
-import type { AgentContext } from '../node-setup.ts';
+import { ownCertificates } from '../node/node-certificates.ts';
+import type { AgentContext } from '../node/node-setup.ts';
 import type { AgentServer } from '../server.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import { CredentialsWatch } from './credentials-watch.ts';

@@ -10,7 +10,7 @@ import type {
 import { isHeldBy } from '../../client/transport/socket-owner.ts';
 import { processesIn } from '../cgroup/group-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import type { Endpoint } from './endpoint.ts';
 import { callerOf } from './executor-environment.ts';

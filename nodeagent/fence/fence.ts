@@ -18,7 +18,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { bootId } from '../machine.ts';
+import { bootId } from '../node/machine.ts';
 import { type Deadline, deadlineSeconds, formatDeadline, hasPassed, parseDeadline } from './deadline.ts';
 import { ensureGuard } from './guard.ts';
 

@@ -1,6 +1,6 @@
 /** The task's own control group, between the node's and its containers', with the limits of the whole task. */
 
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import { wholeTaskLimits } from '../task/limits.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { StartHook } from './hook.ts';

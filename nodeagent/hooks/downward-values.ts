@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import type { FieldRef, ResourceFieldRef } from '../../api/kinds/tasks/task-downward.ts';
 import { formatBytes, parseQuantity } from '../../api/meta/quantity.ts';
 import { allAddresses } from '../network/ip-family.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 export type ValueSource = Pick<TaskRecord, 'task' | 'address' | 'secondAddress'>;

@@ -5,7 +5,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { executorVariables } from '../executors/executor-environment.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { hasApiAccess } from '../volumes/api-access.ts';
 import { referredValue, variablesFrom } from './config-variables.ts';

@@ -2,7 +2,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { ContainerRoot, ContainerSpec, Refusal } from '../runtime/runtime.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';

@@ -7,7 +7,7 @@ import { open, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { logPaths } from '../logs/log-files.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import { taskDirectory } from '../volumes/task-directory.ts';
 import { isPlainProcess, type StartHook } from './hook.ts';

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { architecture } from '../machine.ts';
+import { architecture } from '../node/machine.ts';
 import type { ImagePlatform, PlatformManifest } from './image-manifest.ts';
 
 interface Platform {

@@ -19,7 +19,7 @@ import { Forwarder, type Resolver } from '../dns/forwarder.ts';
 import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
-import { AnsweredAddresses } from './answering/answered-addresses.ts';
+import { AnsweredAddresses } from './l2-announcer/answered-addresses.ts';
 import { familyWords } from './ip-family.ts';
 import { NodePolicies, type NodePoliciesOptions } from './policies/node-policies.ts';
 import type { RouteMode } from './routes/decide-routes.ts';

@@ -13,7 +13,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../../client/client.ts';
 import { runCommand, tryCommand } from '../command.ts';
-import { HealthDoors } from './answering/health-doors.ts';
+import { HealthDoors } from './l2-announcer/health-doors.ts';
 import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
 import { type FamilyWords, familyWords, ofFamily } from './ip-family.ts';

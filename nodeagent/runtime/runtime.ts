@@ -9,7 +9,7 @@
  */
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';
-import type { ContainerEdits } from '../pools/cdi-spec.ts';
+import type { ContainerEdits } from '../cpus-and-devices/cdi-spec.ts';
 import type { ContainerSecurity } from '../task/container-security.ts';
 import type { ContainerLimits } from '../task/limits.ts';
 import type { Attachment, Command } from './command.ts';

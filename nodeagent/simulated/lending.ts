@@ -9,9 +9,9 @@ import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import { type ControllerDefinition, controller } from '../../client/controller.ts';
-import { newMargin } from '../lending/margin.ts';
-import { reclaimable, told } from '../lending/reclaimable.ts';
-import { unusedUnits } from '../lending/unit-room.ts';
+import { newMargin } from '../overcommit/margin.ts';
+import { reclaimable, told } from '../overcommit/reclaimable.ts';
+import { unusedUnits } from '../overcommit/unit-room.ts';
 import { type Amounts, quantities } from '../stats/usage-window.ts';
 
 const usedShare = 1 / 3;

@@ -7,7 +7,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskPlace, WordsOf } from '../probes/handler.ts';
 import { TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';

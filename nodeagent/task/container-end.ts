@@ -5,7 +5,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { forgetLastWords, lastWords } from '../hooks/termination.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 import { decideEnd } from './decide-end.ts';

@@ -13,7 +13,7 @@ import { limitDisk } from '../cgroup/disk-limit.ts';
 import type { Postponement, Start } from '../hooks/hook.ts';
 import { prepare } from '../hooks/start-hooks.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import { firstHealth } from '../probes/decide-probe.ts';
 import { hasProbes } from '../probes/task-probes.ts';
 import type { Refusal, Runtime } from '../runtime/runtime.ts';

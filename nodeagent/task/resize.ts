@@ -13,7 +13,7 @@ import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { containerLimits, memoryClaim, wholeTaskLimits } from './limits.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Happening } from '../../client/event-recorder.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import { beginAnew } from './task-order.ts';
 import { isOver, type Loss, liveCid, type TaskRecord } from './task-record.ts';
 

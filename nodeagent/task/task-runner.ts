@@ -16,7 +16,7 @@ import type { Happening } from '../../client/event-recorder.ts';
 import { removeTaskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { ConfigSource } from '../volumes/config-source.ts';
 import { removeTaskDirectory, taskDirectory } from '../volumes/task-directory.ts';

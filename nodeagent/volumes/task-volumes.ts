@@ -16,7 +16,7 @@ import { pinsOf } from '../../api/kinds/tasks/task-settings.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { runCommand } from '../command.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { BindMount } from '../runtime/runtime.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';

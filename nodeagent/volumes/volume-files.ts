@@ -6,7 +6,7 @@ import type { DownwardItem } from '../../api/kinds/tasks/task-downward.ts';
 import type { ProjectedSource, Projection, Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { fieldValue, resourceValue } from '../hooks/downward-values.ts';
-import type { NodeFacts } from '../node-facts.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { type ConfigData, type ConfigKind, shownConfig } from './config-source.ts';
 import { type ProjectedFile, projectedFiles } from './projected-files.ts';

@@ -17,7 +17,7 @@ import {
   type ObjectiveName,
   planMoves,
   type RebalanceOptions,
-} from '../../scheduler/moves/rebalance.ts';
+} from '../../scheduler/rebalance/rebalance.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
 

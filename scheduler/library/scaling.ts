@@ -4,8 +4,8 @@ import type { Offer } from '../../client/framework/offer.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
-import { growthFor } from '../scaling/growth.ts';
-import { Trial } from '../scaling/trial.ts';
+import { growthFor } from '../cluster-autoscaler/growth.ts';
+import { Trial } from '../cluster-autoscaler/trial.ts';
 import { cooldownMs, decideGroup, isOfGroup, type NodeGroup, type ScalingDecision } from './node-groups.ts';
 import { factsOfMachine, type OfferedNodes, portCount } from './offered-nodes.ts';
 

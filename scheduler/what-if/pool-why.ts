@@ -3,7 +3,7 @@ import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
-import { outageOf } from '../scaling/pool.ts';
+import { outageOf } from '../cluster-autoscaler/pool.ts';
 import { fewNames } from './few-names.ts';
 import { ForkedCell } from './forked-cell.ts';
 

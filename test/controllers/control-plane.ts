@@ -16,7 +16,7 @@ import {
   type KeyPair,
 } from '../../api/server/access/pki.ts';
 import { type ApiServer, type ApiServerOptions, createApiServer } from '../../api/server/server.ts';
-import type { ApiServerAddress } from '../../api/server/upkeep/kubernetes-service.ts';
+import type { ApiServerAddress } from '../../api/server/reconcilers/kubernetes-service.ts';
 import type { User } from '../../api/server/user.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import type { Store } from '../../api/store/store.ts';

@@ -7,7 +7,7 @@ import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../api/kinds/registry.ts';
-import { ApiDocuments } from '../../api/server/documents/api-documents.ts';
+import { ApiDocuments } from '../../api/server/discovery/api-documents.ts';
 import { KindTable } from '../../api/server/objects/kind-table.ts';
 import { promisedKubectls, supportedKubectl } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';

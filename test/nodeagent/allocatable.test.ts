@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { allocatable, tasksLimits } from '../../nodeagent/allocatable.ts';
+import { allocatable, tasksLimits } from '../../nodeagent/node/allocatable.ts';
 import { parseThresholds } from '../../nodeagent/eviction/thresholds.ts';
 
 const capacity = { cpu: '4', memory: '8Gi', pods: '110', 'example.com/gpu': '2' };

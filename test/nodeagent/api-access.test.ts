@@ -1,7 +1,7 @@
 /** How a task's programs reach the API: tokens that are kept and renewed in time, and where clients look for them. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
-import type { NodeFacts } from '../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { ApiAccess, apiAccessMounts, hasApiAccess } from '../../nodeagent/volumes/api-access.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';
 

@@ -13,7 +13,7 @@ import {
   certificateCondition,
   refuseOthersCertificate,
   ServingCertificate,
-} from '../../nodeagent/node-certificates.ts';
+} from '../../nodeagent/node/node-certificates.ts';
 import { reasonOf } from '../reason-of.ts';
 
 const clock = new VirtualClock(Date.now());

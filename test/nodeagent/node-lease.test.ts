@@ -6,7 +6,7 @@ import type { Client } from '../../client/client.ts';
 import { interceptClient } from '../../client/client-interceptor.ts';
 import { FaultyClient } from '../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
-import { NodeLease } from '../../nodeagent/node-lease.ts';
+import { NodeLease } from '../../nodeagent/node/node-lease.ts';
 
 const key = { namespace: 'kube-node-lease', name: 'n1' };
 

@@ -7,7 +7,7 @@ import {
   nodeLabels,
   nodeSpec,
   nodeStatus,
-} from '../../nodeagent/node-status.ts';
+} from '../../nodeagent/node/node-status.ts';
 
 const identity: NodeIdentity = {
   name: 'n1',

@@ -5,8 +5,8 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
-import { nodeInfo } from '../../nodeagent/machine.ts';
-import { Registration } from '../../nodeagent/registration.ts';
+import { nodeInfo } from '../../nodeagent/node/machine.ts';
+import { Registration } from '../../nodeagent/node/registration.ts';
 
 const key = { name: 'n1' };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
-import { securityConditions } from '../../nodeagent/security-conditions.ts';
+import { securityConditions } from '../../nodeagent/node/security-conditions.ts';
 import { freeUserBase, wantsOwnUsers } from '../../nodeagent/task/user-range.ts';
 import { container } from '../kit/nodeagent-objects.ts';
 

@@ -7,7 +7,7 @@ import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { Cgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import type { TaskNetworks } from '../../nodeagent/network/task-networks.ts';
-import type { NodeFacts } from '../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import type { ContainerSpec, ContainerState, Runtime } from '../../nodeagent/runtime/runtime.ts';
 import type { ContainerLife, TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { TaskRecords } from '../../nodeagent/task/task-records.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { NodeFacts } from '../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import type { ConfigData, ConfigSource } from '../../nodeagent/volumes/config-source.ts';
 import { TaskVolumes } from '../../nodeagent/volumes/task-volumes.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';

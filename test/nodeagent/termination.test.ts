@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { lastWords } from '../../nodeagent/hooks/termination.ts';
-import type { NodeFacts } from '../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { container, record, testUid } from '../kit/nodeagent-objects.ts';
 
 test('the last words of a container are there for the next agent, too, when one dies over them', async () => {

@@ -4,7 +4,7 @@ import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { validateVolumes } from '../../api/kinds/tasks/task-volumes.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
-import type { NodeFacts } from '../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { TaskCertificates } from '../../nodeagent/volumes/task-certificates.ts';
 import { holdsSecrets, isWrittenByAgent, volumeFiles } from '../../nodeagent/volumes/volume-files.ts';
 import { container, record, task } from '../kit/nodeagent-objects.ts';

@@ -5,7 +5,7 @@ import { Job } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { roomByMoves } from '../../scheduler/moving-room.ts';
+import { roomByMoves } from '../../scheduler/backfill/moving-room.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
 import { Cell, nodeOf, type TaskWords, taskOf } from './cell.ts';
 import { SchedulerCell } from './scheduler-cell.ts';

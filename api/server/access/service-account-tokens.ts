@@ -49,7 +49,7 @@ export interface IssuedToken {
   expiresMs: number;
 }
 
-/** P-256 keys in PEM; servers share them, or tell each other their public halves (upkeep/token-keys.ts). */
+/** P-256 keys in PEM; servers share them, or tell each other their public halves (api/server/reconcilers/token-keys.ts). */
 export interface TokenKeys {
   /** Private: signs. */
   signing: string;

@@ -10,11 +10,11 @@ import { conditionOf, type NewCondition, withCondition } from '../../meta/condit
 import { Loop } from '../../../lib/loop.ts';
 import { onCredentialsChange } from '../access/revoked-certificates.ts';
 import type { Backend } from '../call.ts';
-import type { ApiDocuments } from '../documents/api-documents.ts';
-import type { ForeignResource } from '../documents/discovery.ts';
-import type { ForeignOpenApi } from '../documents/openapi-v2-json.ts';
+import type { ApiDocuments } from '../discovery/api-documents.ts';
+import type { ForeignResource } from '../discovery/discovery.ts';
+import type { ForeignOpenApi } from '../discovery/openapi-v2-json.ts';
 import { sameJson } from '../objects/object-bytes.ts';
-import { ensureObject } from '../upkeep/bootstrap.ts';
+import { ensureObject } from '../reconcilers/bootstrap.ts';
 import type { Change } from '../writes/proposal.ts';
 import { checkServer, localCondition, readOpenApi } from './availability.ts';
 import { foreignResources } from './foreign-kinds.ts';

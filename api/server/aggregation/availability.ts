@@ -6,7 +6,7 @@ import { messageOf } from '../../meta/api-error.ts';
 import type { NewCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
-import type { ForeignOpenApi } from '../documents/openapi-v2-json.ts';
+import type { ForeignOpenApi } from '../discovery/openapi-v2-json.ts';
 import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { componentNames, groupNames } from '../user.ts';
 import { type ResourceList, resourceListOf } from './foreign-kinds.ts';

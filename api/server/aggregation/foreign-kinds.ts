@@ -1,5 +1,5 @@
 /** What an aggregated server says that it serves, for the discovery of this one. */
-import type { ForeignResource } from '../documents/discovery.ts';
+import type { ForeignResource } from '../discovery/discovery.ts';
 import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 
 export type ResourceList = readonly JsonObject[];

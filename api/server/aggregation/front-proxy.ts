@@ -7,7 +7,7 @@ import { names, systemNamespace } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { createCertificateAuthority, issueCertificate } from '../access/pki.ts';
 import type { Backend } from '../call.ts';
-import { ensureObject } from '../upkeep/bootstrap.ts';
+import { ensureObject } from '../reconcilers/bootstrap.ts';
 
 const client = 'front-proxy-client';
 const published = 'extension-apiserver-authentication';

@@ -7,8 +7,8 @@ import { requireAuthorized } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
-import { parseKeys, printKeys } from '../sealing/key-file.ts';
-import { secretKeysPath } from '../sealing/secret-keys.ts';
+import { parseKeys, printKeys } from '../encryption/key-file.ts';
+import { secretKeysPath } from '../encryption/secret-keys.ts';
 import { componentNames, type User } from '../user.ts';
 
 const contentPath = `${secretKeysPath}/content`;

@@ -18,7 +18,7 @@ import type { KeyValue, ListResult, Revision, Store } from '../../store/store.ts
 import type { Backend } from '../call.ts';
 import { kindId, registryPrefix, restoringKey } from '../objects/keys.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
-import { createInitialObjects } from '../upkeep/bootstrap.ts';
+import { createInitialObjects } from '../reconcilers/bootstrap.ts';
 import { decideRestore, type EndObject, type Step } from './decide-restore.ts';
 import { keepRevocations } from './keep-revocations.ts';
 import { clusterKey, isPassing, RegistryState } from './registry-state.ts';

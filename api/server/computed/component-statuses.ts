@@ -6,7 +6,7 @@ import { names, systemNamespace } from '../../kinds/names.ts';
 import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import type { Lease } from '../../kinds/control-plane/lease.ts';
 import { asApiError } from '../../meta/api-error.ts';
-import { listAnswer, objectAnswer } from '../answers/answer.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import type { Backend, Call } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';

@@ -5,7 +5,7 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
-import { listAnswer, objectAnswer } from '../answers/answer.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { allUnder } from '../objects/all-under.ts';

@@ -28,7 +28,7 @@ import type { Backend } from '../call.ts';
 import { methodNotAllowed, noSuchResource } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
 import { apiServerPrefix } from '../objects/keys.ts';
-import type { ApiServerAddress } from '../upkeep/kubernetes-service.ts';
+import type { ApiServerAddress } from '../reconcilers/kubernetes-service.ts';
 import type { User } from '../user.ts';
 
 const probeMs = 2000;

@@ -5,7 +5,7 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
-import { objectAnswer } from '../answers/answer.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { decideApply, mergeInto, settleOwners } from '../apply/apply.ts';
 import { configurationOf } from '../apply/configuration.ts';
 import { changedFields, fieldsOf, fieldsWithin } from '../apply/extract.ts';

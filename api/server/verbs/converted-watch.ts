@@ -4,7 +4,7 @@
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
-import { type EventFormat, type EventType, errorFrame } from '../answers/event-format.ts';
+import { type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import type { Call } from '../call.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { type Selection, selectsConverted } from '../watch/selection.ts';

@@ -7,7 +7,7 @@ import { nodeRefusal } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
-import { listAnswer, objectAnswer } from '../answers/answer.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';

@@ -24,7 +24,7 @@ import { formatAmount, largerAmounts, type ResourceAmounts } from '../../meta/qu
 import { admit } from '../admission/admission.ts';
 import { admitGrowth } from '../admission/queue-use.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
-import { objectAnswer } from '../answers/answer.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { trackUpdate } from '../apply/tracking.ts';
 import { type Call, keyOfCall } from '../call.ts';
 import { decodeJson } from '../http/decode-body.ts';

@@ -8,7 +8,7 @@ import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { nodeRefusal } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
-import { objectAnswer } from '../answers/answer.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';

@@ -2,8 +2,8 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
-import { representationOf } from '../answers/answer.ts';
-import { bookmarkFrame, type EventFormat, errorFrame, eventFormat } from '../answers/event-format.ts';
+import { representationOf } from '../responses/answer.ts';
+import { bookmarkFrame, type EventFormat, errorFrame, eventFormat } from '../responses/event-format.ts';
 import type { Call } from '../call.ts';
 import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';

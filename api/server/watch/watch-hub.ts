@@ -9,7 +9,7 @@ import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Revision } from '../../store/store.ts';
-import { bookmarkFrame, type EventFormat, type EventType, errorFrame } from '../answers/event-format.ts';
+import { bookmarkFrame, type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import type { KindCache, KindEvent, KindListener } from './kind-cache.ts';

@@ -15,7 +15,7 @@ import { allocationKey, storeKey } from '../objects/keys.ts';
 import { encodeObject, withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
 import type { VersionConverter } from '../objects/version-converter.ts';
-import { refuseUnreadable } from '../sealing/unreadable.ts';
+import { refuseUnreadable } from '../encryption/unreadable.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import { fitted } from '../transactions/fitted.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';

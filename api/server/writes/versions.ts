@@ -11,7 +11,7 @@ import type { KeyValue, Operation } from '../../store/store.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId, versionsKey } from '../objects/keys.ts';
 import { sameJson } from '../objects/object-bytes.ts';
-import { whyUnreadable } from '../sealing/unreadable.ts';
+import { whyUnreadable } from '../encryption/unreadable.ts';
 
 /** How long it is known what an object was. */
 export const rememberedSeconds = 30 * 86_400;

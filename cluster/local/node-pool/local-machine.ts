@@ -13,7 +13,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { formatAmount, resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
-import { allocatable } from '../../../nodeagent/allocatable.ts';
+import { allocatable } from '../../../nodeagent/node/allocatable.ts';
 import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 import { ensureCertificates, kubeconfigOf, nodePki } from '../../certificates.ts';

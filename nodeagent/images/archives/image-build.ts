@@ -3,7 +3,7 @@ import { copyFile, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCommand } from '../../command.ts';
-import { architecture } from '../../machine.ts';
+import { architecture } from '../../node/machine.ts';
 
 export interface BuildOptions {
   /** The file to write. */

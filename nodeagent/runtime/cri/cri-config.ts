@@ -1,7 +1,7 @@
 /** A container, and the sandbox it is in, as the engine wants to hear of them. Pure. */
 
 import { basename, dirname, join } from 'node:path';
-import type { ContainerEdits } from '../../pools/cdi-spec.ts';
+import type { ContainerEdits } from '../../cpus-and-devices/cdi-spec.ts';
 import { type ContainerLimits, cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
 import { maskedPathsOf, nodeMounts, readonlyPaths, usualSecurity } from '../oci/config-json.ts';
 import type { HostFacts } from '../oci/host-facts.ts';

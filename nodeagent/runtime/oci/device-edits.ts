@@ -1,7 +1,7 @@
 /** A device's edits as parts of the OCI configuration. Reads what a spec leaves to the node: number and type. */
 import { stat } from 'node:fs/promises';
 import { majorAndMinor } from '../../cgroup/disk-device.ts';
-import type { ContainerEdits, DeviceNode } from '../../pools/cdi-spec.ts';
+import type { ContainerEdits, DeviceNode } from '../../cpus-and-devices/cdi-spec.ts';
 
 /** A mount, as config.json says it. */
 export interface Mount {

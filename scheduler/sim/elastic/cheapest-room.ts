@@ -1,7 +1,7 @@
 /** What whole machines cost at least that together have room for so much: a small integer program. */
 import { type Constraint, solve } from 'yalps';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
-import type { MachineKind } from '../../scaling/machine-cover.ts';
+import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 
 /** Branches of one search. Among many machines it takes more, and there parts of one make no difference. */
 const maxIterations = 2000;

@@ -9,11 +9,11 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import type { Profile } from '../../core/profile.ts';
 import { decideGroup } from '../../library/node-groups.ts';
-import type { CellFork } from '../../scaling/cell-fork.ts';
-import { Emptying, type EmptyingRules } from '../../scaling/emptying.ts';
-import type { Pool, PoolDecision } from '../../scaling/pool.ts';
-import { type Look, membersOf, PoolScaler } from '../../scaling/pool-scaler.ts';
-import { Trial } from '../../scaling/trial.ts';
+import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
+import { Emptying, type EmptyingRules } from '../../cluster-autoscaler/emptying.ts';
+import type { Pool, PoolDecision } from '../../cluster-autoscaler/pool.ts';
+import { type Look, membersOf, PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
+import { Trial } from '../../cluster-autoscaler/trial.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
 interface Resting {

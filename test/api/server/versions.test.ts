@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { versionPrefix } from '../../../api/server/objects/keys.ts';
 import { fitted } from '../../../api/server/transactions/fitted.ts';
-import { removeOldVersions } from '../../../api/server/upkeep/old-versions.ts';
+import { removeOldVersions } from '../../../api/server/reconcilers/old-versions.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 let server: TestServer;

@@ -21,7 +21,7 @@ import {
 } from '../../../cluster/etcd/store-member.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
-import { put, write } from '../../store/backend.ts';
+import { put, write } from '../../api/store/backend.ts';
 
 let directory: string;
 let members: StoreMember[];

@@ -11,9 +11,9 @@ import { openStore } from '../../../api/store/open-store.ts';
 import type { ListOptions, Store } from '../../../api/store/store.ts';
 import { moveStore } from '../../../cluster/etcd/move-store.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
-import { compareAndPut, keysOf, put, remove, write } from '../../store/backend.ts';
-import { storeContract } from '../../store/contract.ts';
-import { WatchRecorder } from '../../store/watch-recorder.ts';
+import { compareAndPut, keysOf, put, remove, write } from '../../api/store/backend.ts';
+import { storeContract } from '../../api/store/contract.ts';
+import { WatchRecorder } from '../../api/store/watch-recorder.ts';
 
 const options = { clock: systemClock, logger: silentLogger };
 let etcd: TestEtcd;

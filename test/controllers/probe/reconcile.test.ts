@@ -7,8 +7,8 @@ import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { alarmDeliveryController } from '../../../controllers/alarms/delivery/reconcile.ts';
-import { probeAlarmController } from '../../../controllers/alarms/reconcile.ts';
+import { alarmDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
+import { probeAlarmController } from '../../../controllers/alerts/reconcile.ts';
 import { probeController } from '../../../controllers/probe/reconcile.ts';
 
 const key = { namespace: 'default', name: 'shop' };

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { type Cgroups, detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
-import { openCpuPool } from '../../../nodeagent/pools/open-cpu-pool.ts';
+import { openCpuPool } from '../../../nodeagent/cpus-and-devices/open-cpu-pool.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
 import type { ContainerState } from '../../../nodeagent/runtime/runtime.ts';
 import type { ContainerLimits } from '../../../nodeagent/task/limits.ts';

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
-import { formatCpuList } from '../../../nodeagent/pools/cpu-list.ts';
-import { CpuPool } from '../../../nodeagent/pools/cpu-pool.ts';
-import { machineCpus } from '../../../nodeagent/pools/machine-cpus.ts';
+import { formatCpuList } from '../../../nodeagent/cpus-and-devices/cpu-list.ts';
+import { CpuPool } from '../../../nodeagent/cpus-and-devices/cpu-pool.ts';
+import { machineCpus } from '../../../nodeagent/cpus-and-devices/machine-cpus.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
 

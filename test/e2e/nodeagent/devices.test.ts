@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DevicePool } from '../../../nodeagent/pools/device-pool.ts';
+import { DevicePool } from '../../../nodeagent/cpus-and-devices/device-pool.ts';
 import { LocalAgent } from './local-agent.ts';
 
 describe('a task that wants a device', () => {

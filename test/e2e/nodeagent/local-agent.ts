@@ -16,12 +16,12 @@ import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { Executors } from '../../../nodeagent/executors/executors.ts';
 import { ImagePuller, type PullerOptions } from '../../../nodeagent/images/image-puller.ts';
 import { logPaths } from '../../../nodeagent/logs/log-files.ts';
-import type { NodeFacts } from '../../../nodeagent/node-facts.ts';
+import type { NodeFacts } from '../../../nodeagent/node/node-facts.ts';
 import {
   type NodeResources,
   type NodeResourcesOptions,
   nodeResources,
-} from '../../../nodeagent/node-resources.ts';
+} from '../../../nodeagent/node/node-resources.ts';
 import { idMappingProblem } from '../../../nodeagent/runtime/oci/id-mapping.ts';
 import { openRuntime } from '../../../nodeagent/runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../../../nodeagent/runtime/runtime.ts';

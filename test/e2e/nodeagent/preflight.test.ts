@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
-import { preflight } from '../../../nodeagent/preflight.ts';
+import { preflight } from '../../../nodeagent/node/preflight.ts';
 import { removeTaskDirectory } from '../../../nodeagent/volumes/task-directory.ts';
 
 it('an agent starts where one before it was killed while it tried an overlay', async () => {

@@ -9,7 +9,7 @@ import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
-import { AnsweredAddresses } from '../../../nodeagent/network/answering/answered-addresses.ts';
+import { AnsweredAddresses } from '../../../nodeagent/network/l2-announcer/answered-addresses.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';
 import { refuseServiceAddresses } from '../../../nodeagent/network/service-route.ts';

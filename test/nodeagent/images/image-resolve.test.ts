@@ -9,7 +9,7 @@ import {
   type Registries,
   registriesOf,
 } from '../../../nodeagent/images/registry/registries.ts';
-import { architecture } from '../../../nodeagent/machine.ts';
+import { architecture } from '../../../nodeagent/node/machine.ts';
 import { listening } from '../../kit/listening.ts';
 
 const blobs = new Map<string, string>();

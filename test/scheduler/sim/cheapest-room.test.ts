@@ -1,7 +1,7 @@
 /** The cheapest whole machines with room for so much, beside trying all of them. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { MachineKind } from '../../../scheduler/scaling/machine-cover.ts';
+import type { MachineKind } from '../../../scheduler/cluster-autoscaler/machine-cover.ts';
 import { CheapestRoom } from '../../../scheduler/sim/elastic/cheapest-room.ts';
 
 const amounts = (least: number, most: number) =>

@@ -1,7 +1,7 @@
 /** The kinds of the Gateway API as an API server takes them, in all their versions, and what kubectl prints of them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestServer } from '../../server/test-server.ts';
-import { conditionOf, definitions, untilCondition, untilGone } from '../../server/upkeep/crontab.ts';
+import { conditionOf, definitions, untilCondition, untilGone } from '../../server/reconcilers/crontab.ts';
 
 let server: TestServer;
 beforeAll(async () => {

@@ -12,7 +12,7 @@ import {
   type RequestOptions,
   TestServer,
 } from '../test-server.ts';
-import { cronTabDefinition, define } from '../upkeep/crontab.ts';
+import { cronTabDefinition, define } from '../reconcilers/crontab.ts';
 
 const applyType = { 'content-type': 'application/apply-patch+yaml' };
 

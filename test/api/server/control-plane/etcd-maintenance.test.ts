@@ -13,7 +13,7 @@ import { probeMembers } from '../../../../api/store/etcd-members.ts';
 import { EtcdStore } from '../../../../api/store/etcd-store.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { put, write } from '../../../store/backend.ts';
+import { put, write } from '../../store/backend.ts';
 import { TestServer } from '../test-server.ts';
 
 const MiB = 2 ** 20;

@@ -1,0 +1,138 @@
+/**
+ * The documents the server gives about itself, as bytes: discovery and OpenAPI. Each is made when it is
+ * first asked for and kept until the kind table changes.
+ *
+ * This room: what the server tells of its API: discovery, OpenAPI, version.
+ */
+import { createHash } from 'node:crypto';
+import type { AnyKind } from '../../kinds/define-kind.ts';
+import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
+import { metricsKinds } from '../../kinds/nodes/resource-metrics.ts';
+import { contentTypeOf, negotiate } from '../responses/negotiate.ts';
+import type { KindTable } from '../objects/kind-table.ts';
+import { sameJson } from '../objects/object-bytes.ts';
+import {
+  aggregatedDiscovery,
+  apiGroup,
+  apiGroupList,
+  apiResourceList,
+  apiVersions,
+  type Discovered,
+  type ForeignResource,
+  rootPaths,
+  versionsIn,
+} from './discovery.ts';
+import { openApiV3Document, openApiV3Index } from './openapi.ts';
+import { openApiV2, openApiV2ContentType } from './openapi-v2.ts';
+import { type ForeignOpenApi, openApiV2Json } from './openapi-v2-json.ts';
+
+export interface ApiDocument {
+  body: Buffer;
+  contentType: string;
+  /** Quoted, as the header wants it. */
+  etag: string;
+}
+
+export class ApiDocuments {
+  readonly #table: KindTable;
+  readonly #documents = new Map<string, ApiDocument>();
+
+  #ownVersions: ReturnType<typeof versionsIn> | undefined;
+  #foreign: readonly ForeignResource[] = [];
+  #openApi: readonly ForeignOpenApi[] = [];
+
+  constructor(table: KindTable) {
+    this.#table = table;
+    table.onChange(() => {
+      this.#documents.clear();
+      this.#ownVersions = undefined;
+    });
+  }
+
+  /** What servers behind this one serve, and what they say of it. */
+  setForeign(resources: readonly ForeignResource[], openApi: readonly ForeignOpenApi[] = []): void {
+    const isSame =
+      openApi.length === this.#openApi.length && openApi.every((one, at) => one === this.#openApi[at]);
+    if (isSame && sameJson(resources, this.#foreign)) return;
+    this.#foreign = resources;
+    this.#openApi = openApi;
+    this.#documents.clear();
+  }
+
+  /** Versions of groups that this server serves itself. */
+  ownVersions(): ReturnType<typeof versionsIn> {
+    this.#ownVersions ??= versionsIn(this.#kinds());
+    return this.#ownVersions;
+  }
+
+  isOwn(group: string, version: string): boolean {
+    return this.ownVersions().some((own) => own.group === group && own.version === version);
+  }
+
+  #kinds(): AnyKind[] {
+    // Computed kinds come last: where a name is served twice, clients mean the stored one.
+    return [...this.#table.all().map(({ kind }) => kind), componentStatusKind, ...metricsKinds];
+  }
+
+  /** The document at a path (`/api`, `/apis/gantry.dev/v1`, `/openapi/v3`, …); undefined when there is none. */
+  at(path: string, accept: string | undefined): ApiDocument | undefined {
+    const representation = negotiate(accept);
+    const isProtobuf = path === '/openapi/v2' && accept?.includes('proto-openapi') === true;
+    const contentType = isProtobuf
+      ? openApiV2ContentType
+      : contentTypeOf(discoveryOnly(path, representation));
+    const key = `${path} ${contentType}`;
+    const kept = this.#documents.get(key);
+    if (kept) return kept;
+    const kinds = this.#kinds();
+    const version = representation.type === 'discovery' ? representation.version : undefined;
+    const content = isProtobuf
+      ? openApiV2(kinds)
+      : path === '/openapi/v2'
+        ? openApiV2Json(kinds, this.#openApi)
+        : (discoveryAt([...kinds, ...this.#foreign], path, version) ?? openApiAt(kinds, this.#foreign, path));
+    if (content === undefined) return undefined;
+    const document = { ...bytesOf(content), contentType };
+    this.#documents.set(key, document);
+    return document;
+  }
+}
+
+type Representation = ReturnType<typeof negotiate>;
+
+/** Only the two roots have an aggregated form. */
+function discoveryOnly(path: string, representation: Representation): Representation {
+  return path === '/api' || path === '/apis' ? representation : { type: 'json' };
+}
+
+function discoveryAt(
+  kinds: readonly Discovered[],
+  path: string,
+  aggregated: 'v2' | 'v2beta1' | undefined,
+): object | undefined {
+  if (path === '/') return rootPaths(kinds);
+  const [root, ...rest] = path.split('/').slice(1);
+  if (root === 'api' && rest.length === 0)
+    return aggregated ? aggregatedDiscovery(kinds, 'api', aggregated) : apiVersions();
+  if (root === 'apis' && rest.length === 0)
+    return aggregated ? aggregatedDiscovery(kinds, 'apis', aggregated) : apiGroupList(kinds);
+  if (root === 'api' && rest.length === 1) return apiResourceList(kinds, '', rest[0] ?? '');
+  if (root === 'apis' && rest.length === 1) return apiGroup(kinds, rest[0] ?? '');
+  if (root === 'apis' && rest.length === 2) return apiResourceList(kinds, rest[0] ?? '', rest[1] ?? '');
+  return undefined;
+}
+
+function openApiAt(
+  kinds: readonly AnyKind[],
+  foreign: readonly ForeignResource[],
+  path: string,
+): object | undefined {
+  if (path === '/openapi/v3') return openApiV3Index(kinds, foreign);
+  if (path.startsWith('/openapi/v3/')) return openApiV3Document(kinds, path.slice('/openapi/v3/'.length));
+  return undefined;
+}
+
+function bytesOf(content: object | Buffer): { body: Buffer; etag: string } {
+  const body = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
+  return { body, etag: `"${createHash('sha256').update(body).digest('hex').slice(0, 32)}"` };
+}

@@ -1,0 +1,189 @@
+/**
+ * Keeps the Service `kubernetes`, its EndpointSlice, and what strangers are told of the cluster. Every API server registers its
+ * address in the store under a lease, and writes the addresses of all that are registered into the slice.
+ *
+ * Invariant: both follow from what is registered alone, so servers of one store write the same, and one that died
+ * is left out when its lease has run out.
+ */
+
+import { clusterInfo, clusterInfoOf, publicNamespace } from '../../kinds/access/cluster-info.ts';
+import { defaultNamespace, type KindNames, names } from '../../kinds/names.ts';
+import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
+import {
+  ipv6RangeAnnotation,
+  serviceNameLabel,
+  serviceRangeAnnotation,
+} from '../../kinds/services/service-labels.ts';
+import {
+  type AddressRange,
+  familyNames,
+  familyOf,
+  hostAndPort,
+  rangeFamily,
+  rangeText,
+} from '../../../lib/ip-address.ts';
+import { Loop } from '../../../lib/loop.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { KeyValue } from '../../store/store.ts';
+import type { Backend } from '../call.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
+import { apiServerKey, apiServerPrefix } from '../objects/keys.ts';
+import { countGeneration } from '../objects/object-lifecycle.ts';
+import type { RegisteredServer } from '../encryption/secret-keys.ts';
+import type { Change } from '../writes/proposal.ts';
+import { ensureObject } from './bootstrap.ts';
+import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-service-names.ts';
+
+/** Where an API server is reached from nodes and tasks. */
+export interface ApiServerAddress {
+  /** Of an IP family that services have addresses of. */
+  address: string;
+  port: number;
+}
+
+type Wanted = Pick<EndpointSlice, 'endpoints' | 'ports'>;
+
+const intervalMs = 5_000;
+const leaseSeconds = 15;
+const portName = 'https';
+const metadata = { name: kubernetesServiceName, namespace: defaultNamespace };
+
+export class KubernetesService {
+  readonly #backend: Backend;
+  readonly #own: ApiServerAddress;
+  readonly #authority: (() => string) | undefined;
+  readonly #loop: Loop;
+  #leaseId: number | undefined;
+  #servers: readonly string[] = [];
+
+  /** `authority`: PEM of who signs the servers' certificates. */
+  constructor(backend: Backend, own: ApiServerAddress, authority?: () => string) {
+    const { clock, logger } = backend;
+    this.#backend = backend;
+    this.#own = own;
+    this.#authority = authority;
+    const backoff = { baseMs: 100, maxMs: intervalMs };
+    const step = () => this.#settle();
+    this.#loop = new Loop({ name: 'kubernetes-service', step, intervalMs, backoff, clock, logger });
+  }
+
+  /** URLs of all API servers that live, in a fixed order; none until the first look. */
+  get servers(): readonly string[] {
+    return this.#servers;
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  /** The others take it out of the slice when they next look. */
+  async stop(): Promise<void> {
+    await this.#loop.stop();
+    if (this.#leaseId !== undefined) await this.#backend.store.revokeLease(this.#leaseId).catch(() => {});
+  }
+
+  async #settle(): Promise<void> {
+    await this.#register();
+    await this.#ensureService();
+    const { items } = await this.#backend.store.list(apiServerPrefix);
+    this.#servers = items.map(({ value }) => urlOf(JSON.parse(value.toString()))).sort();
+    const wanted = endpointsOf(items);
+    await this.#writeSlice(wanted);
+    if (this.#authority) await this.#writeInfo(wanted, this.#authority());
+  }
+
+  async #register(): Promise<void> {
+    const { store } = this.#backend;
+    if (this.#leaseId !== undefined && (await store.keepLeaseAlive(this.#leaseId))) return;
+    const leaseId = await store.grantLease(leaseSeconds);
+    const { address, port } = this.#own;
+    const record: RegisteredServer = { ...this.#own, readsSealed: true };
+    const value = Buffer.from(JSON.stringify(record));
+    const key = apiServerKey(`${address}:${port}`);
+    await store.transact({ compares: [], operations: [{ type: 'put', key, value, leaseId }] });
+    this.#leaseId = leaseId;
+  }
+
+  async #ensureService(): Promise<void> {
+    const { serviceRanges } = this.#backend;
+    const family = familyOf(this.#own.address) ?? 4;
+    const range = serviceRanges.find((each) => rangeFamily(each) === family) ?? serviceRanges[0];
+    if (!range) return;
+    const clusterIP = kubernetesServiceAddress(range);
+    const ports = [{ name: portName, port: 443, protocol: 'TCP', targetPort: portName }];
+    const labels = { component: 'apiserver', provider: 'kubernetes' };
+    const annotations = Object.fromEntries(serviceRanges.map(annotationOf));
+    await ensureObject(this.#backend, names.Service, {
+      metadata: { ...metadata, labels, annotations },
+      spec: {
+        ...{ clusterIP, clusterIPs: [clusterIP], ports },
+        ...{ ipFamilies: [familyNames[rangeFamily(range)]], ipFamilyPolicy: 'SingleStack' },
+      },
+    });
+    await this.#change(names.Service, metadata, (old) => ({
+      ...old,
+      metadata: { ...old.metadata, annotations: { ...old.metadata.annotations, ...annotations } },
+    }));
+  }
+
+  async #writeSlice(wanted: Wanted): Promise<void> {
+    const labels = { [serviceNameLabel]: kubernetesServiceName };
+    const draft = { metadata: { ...metadata, labels }, addressType: addressTypeOf(wanted), ...wanted };
+    await ensureObject(this.#backend, names.EndpointSlice, draft);
+    await this.#change(names.EndpointSlice, metadata, (old) => ({ ...old, ...wanted }));
+  }
+
+  async #writeInfo({ endpoints, ports }: Wanted, authority: string): Promise<void> {
+    const [address = this.#own.address] = endpoints.flatMap(({ addresses }) => addresses);
+    const server = `https://${hostAndPort(address, ports?.[0]?.port ?? this.#own.port)}`;
+    const data = clusterInfoOf({ server, authority });
+    const at = { name: clusterInfo, namespace: publicNamespace };
+    await ensureObject(this.#backend, names.ConfigMap, { metadata: at, data });
+    await this.#change(names.ConfigMap, at, (old) => ({
+      ...old,
+      data: { ...(old['data'] as object), ...data },
+    }));
+  }
+
+  /** One that is as it should be is not written. */
+  async #change(
+    { group, version, plural }: KindNames,
+    { namespace, name }: typeof metadata,
+    change: (old: AnyObject) => AnyObject,
+  ): Promise<void> {
+    const { objects, kinds } = this.#backend;
+    const kind = kinds.byPlural(group, version, plural)?.kind;
+    if (!kind) return;
+    const decide = (current: CachedObject): Change => {
+      const old = current.parse();
+      const object = change(old);
+      countGeneration(kind, object, old);
+      return { type: 'put', object };
+    };
+    await objects.change(kind, `${namespace}/${name}`, decide, { dryRun: false });
+  }
+}
+
+function urlOf({ address, port }: ApiServerAddress): string {
+  return `https://${hostAndPort(address, port)}`;
+}
+
+function annotationOf(range: AddressRange): [string, string] {
+  return [rangeFamily(range) === 4 ? serviceRangeAnnotation : ipv6RangeAnnotation, rangeText(range)];
+}
+
+function addressTypeOf({ endpoints: [first] }: Wanted): EndpointSlice['addressType'] {
+  return familyNames[familyOf(first?.addresses[0] ?? '') ?? 4];
+}
+
+/** A slice has one port for all: that of the server that came last, and those that share it. */
+function endpointsOf(registered: readonly KeyValue[]): Wanted {
+  const newestFirst = [...registered].sort((left, right) => right.modRevision - left.modRevision);
+  const servers = newestFirst.map(({ value }) => JSON.parse(value.toString()) as ApiServerAddress);
+  const port = servers[0]?.port;
+  const addresses = servers.filter((server) => server.port === port).map(({ address }) => address);
+  return {
+    endpoints: addresses.sort().map((address) => ({ addresses: [address], conditions: { ready: true } })),
+    ports: port === undefined ? [] : [{ name: portName, protocol: 'TCP', port }],
+  };
+}

@@ -1,0 +1,202 @@
+/**
+ * What the agent does about its node's resources, put together: measuring, and where there are control groups the
+ * limits of all tasks together, and eviction.
+ */
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Task } from '../../api/kinds/resources.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
+import { allocatable, tasksLimits } from './allocatable.ts';
+import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
+import { Evictor } from '../eviction/evictor.ts';
+import { observe } from '../eviction/observations.ts';
+import type { AgentFlags } from '../flags.ts';
+import { lastWordsDirectory } from '../hooks/termination.ts';
+import { Lender } from '../overcommit/lender.ts';
+import type { Runtime } from '../runtime/runtime.ts';
+import { availableMemoryBytes, maxProcesses } from '../stats/machine-usage.ts';
+import { PlainUsage } from '../stats/plain-usage.ts';
+import { type TaskDirectories, UsageSampler, type UsageSamplerOptions } from '../stats/usage-sampler.ts';
+import type { Eviction, TaskRecord } from '../task/task-record.ts';
+import { taskDirectory, taskVolumeDirectory, volumeDirectoryIn } from '../volumes/task-directory.ts';
+
+export interface NodeResourcesOptions {
+  flags: Pick<
+    AgentFlags,
+    | 'cgroupParent'
+    | 'imageDirectory'
+    | 'lending'
+    | 'lendingEndsPerDay'
+    | 'lendingHalfLifeSeconds'
+    | 'logDirectory'
+    | 'maxProcesses'
+    | 'pressureTransitionSeconds'
+    | 'reserves'
+    | 'rootDirectory'
+    | 'sharedMachine'
+    | 'thresholds'
+  >;
+  cgroups: Cgroups;
+  runtime: Pick<Runtime, 'filesOf'>;
+  capacity: ResourceList;
+  records: () => readonly TaskRecord[];
+  bound?: () => readonly Task[];
+  evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
+  /** Removes what no task needs of the images. */
+  freeImageSpace: () => Promise<unknown>;
+  /** The node's conditions are others now. */
+  onChange: () => void;
+  logger: Logger;
+}
+
+export interface NodeResources {
+  usage: UsageSampler;
+  /** Absent where tasks are plain processes. */
+  evictor?: Evictor;
+  /** Absent there as well, and where nothing is to be lent. */
+  lender?: Lender;
+  start(): void;
+  stop(): Promise<void>;
+}
+
+/** Sets the limits of all tasks together; whatever runs already is below them from now on. */
+export async function nodeResources(options: NodeResourcesOptions): Promise<NodeResources> {
+  const { flags, cgroups, capacity, logger } = options;
+  const machineMost = await maxProcesses();
+  const most = Math.min(flags.maxProcesses ?? machineMost, machineMost);
+  const limits = tasksLimits(capacity, flags.reserves, most);
+  await cgroups.limit(flags.cgroupParent, limits).catch((error: unknown) => {
+    logger.warn({ err: error }, 'the tasks of this node use more than it has: they are not limited together');
+  });
+  const usage = usageSampler(options);
+  const evictor = createEvictor(options, usage, limits);
+  const lender = flags.lending === 'on' ? await createLender(options, usage, limits) : undefined;
+  const parts = [usage, evictor, ...(lender ? [lender] : [])];
+  return {
+    usage,
+    evictor,
+    ...(lender ? { lender } : {}),
+    start() {
+      for (const part of parts) part.start();
+    },
+    async stop() {
+      await Promise.all(parts.map((part) => part.stop()));
+    },
+  };
+}
+
+/** Beyond what evictions begin at, so much of the node is left to those who grow. */
+const lendingReserve = 0.05;
+
+function createLender(
+  { flags, capacity, ...options }: NodeResourcesOptions,
+  usage: UsageSampler,
+  limits: GroupLimits,
+): Promise<Lender> {
+  const { cpu: cpuMilli = 0, memory: memoryBytes = 0 } = resourceAmounts(
+    allocatable(capacity, flags.reserves, flags.thresholds),
+  );
+  const mostBytes = limits.memoryBytes ?? memoryBytes;
+  return Lender.open({
+    ...options,
+    usage,
+    allocatable: { cpuMilli, memoryBytes },
+    memoryBytes: mostBytes,
+    reserveBytes: mostBytes - memoryBytes * (1 - lendingReserve),
+    availableBytes: availableMemoryBytes,
+    cgroupParent: flags.cgroupParent,
+    directory: flags.rootDirectory,
+    halfLifeMs: flags.lendingHalfLifeSeconds * 1000,
+    endsPerDay: flags.lendingEndsPerDay,
+  });
+}
+
+/** Where tasks are plain processes, which can only be measured. */
+export function plainResources({ flags, records, ...options }: PlainOptions): NodeResources {
+  const usage = usageSampler({
+    ...options,
+    flags,
+    records,
+    cgroups: new PlainUsage({ parent: flags.cgroupParent, records }),
+  });
+  return { usage, start: () => void usage.start(), stop: () => usage.stop() };
+}
+
+function createEvictor(
+  { flags, cgroups, capacity, records, evict, freeImageSpace, onChange, logger }: NodeResourcesOptions,
+  usage: UsageSampler,
+  limits: GroupLimits,
+): Evictor {
+  const { cgroupParent, rootDirectory, imageDirectory, thresholds } = flags;
+  const capacityBytes = resourceAmounts(capacity)['memory'] ?? 0;
+  return new Evictor({
+    thresholds,
+    transitionMs: flags.pressureTransitionSeconds * 1000,
+    usage,
+    records,
+    evict,
+    onChange,
+    logger,
+    observe: () =>
+      observe({
+        cgroups,
+        cgroupParent,
+        rootDirectory,
+        imageDirectory,
+        capacityBytes,
+        memoryBytes: limits.memoryBytes ?? capacityBytes,
+        maxProcesses: limits.pids,
+      }),
+    reclaimDisk: async () => {
+      await removeOldLogs(flags, records());
+      await freeImageSpace();
+    },
+  });
+}
+
+type PlainOptions = Pick<NodeResourcesOptions, 'flags' | 'runtime' | 'records' | 'logger'>;
+
+function usageSampler({
+  flags,
+  cgroups,
+  runtime,
+  records,
+  logger,
+}: PlainOptions & Pick<UsageSamplerOptions, 'cgroups'>): UsageSampler {
+  const { cgroupParent, sharedMachine, rootDirectory, logDirectory } = flags;
+  return new UsageSampler({
+    cgroups,
+    cgroupParent,
+    sharedMachine,
+    records,
+    logger,
+    directoriesOf: (record) => directoriesOf(record, { rootDirectory, logDirectory }),
+    filesOf: (cid) => runtime.filesOf(cid),
+  });
+}
+
+/** Not what is bound into the task's directory for its containers: that may be the node's. */
+function directoriesOf(
+  { uid, task, containers }: TaskRecord,
+  { rootDirectory, logDirectory }: Pick<AgentFlags, 'rootDirectory' | 'logDirectory'>,
+): TaskDirectories {
+  const directory = taskDirectory({ volumeDirectory: volumeDirectoryIn(rootDirectory) }, uid);
+  const logs = join(logDirectory, uid);
+  const onDisk = (task.spec.volumes ?? []).filter(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory');
+  return {
+    volumes: new Map(onDisk.map(({ name }) => [name, taskVolumeDirectory(directory, name)])),
+    logs: new Map(containers.map(({ name }) => [name, join(logs, name)])),
+    others: [taskVolumeDirectory(directory), lastWordsDirectory(directory), logs],
+  };
+}
+
+/** Of tasks that are over, or gone: all they still have on the disk. */
+async function removeOldLogs(
+  { logDirectory }: Pick<AgentFlags, 'logDirectory'>,
+  records: readonly TaskRecord[],
+): Promise<void> {
+  const needed = new Set(records.filter(({ cleaned }) => !cleaned).map(({ uid }) => uid));
+  const over = (await readdir(logDirectory)).filter((uid) => !needed.has(uid));
+  await Promise.all(over.map((uid) => rm(join(logDirectory, uid), { recursive: true, force: true })));
+}

@@ -1,0 +1,195 @@
+/**
+ * What a node needs before it can run tasks: a container driver that works here, cgroups, devices, network, and
+ * the guard of AtMostOnce tasks. Made once, when the agent starts.
+ */
+import { mkdir } from 'node:fs/promises';
+import { systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import type { HttpClient } from '../../client/http-client.ts';
+import { diskDeviceOf } from '../cgroup/disk-device.ts';
+import { Fence, fenceDirectory } from '../fence/fence.ts';
+import { automatic } from '../flag-values.ts';
+import type { AgentFlags } from '../flags.ts';
+import { KeptLogs } from '../logs/kept-logs.ts';
+import { bootId, diskCapacity, machineCapacity } from './machine.ts';
+import { allAddresses } from '../network/ip-family.ts';
+import { bandwidthCapacity } from '../network/link-speed.ts';
+import { NodeNetwork } from '../network/node-network.ts';
+import { claimNetwork } from '../network/remove-network.ts';
+import { linkMtu } from '../network/routes/node-routes.ts';
+import { TaskNetworks } from '../network/task-networks.ts';
+import type { ServingCertificate } from './node-certificates.ts';
+import type { AgentPrograms, NodeFacts } from './node-facts.ts';
+import { readDevices } from '../cpus-and-devices/cdi-spec.ts';
+import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
+import { DevicePool } from '../cpus-and-devices/device-pool.ts';
+import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
+import { type Preflight, preflight } from './preflight.ts';
+import { openRuntime } from '../runtime/open-runtime.ts';
+import type { DriverName, Runtime } from '../runtime/runtime.ts';
+import type { TaskRecord } from '../task/task-record.ts';
+import { ApiAccess } from '../volumes/api-access.ts';
+import { ClaimDirectories } from '../volumes/claim-directories.ts';
+import { FetchCaches } from '../volumes/fetch-caches.ts';
+import { TaskCertificates } from '../volumes/task-certificates.ts';
+import { volumeDirectoryIn } from '../volumes/task-directory.ts';
+
+/** What every part of the agent's process is made from. */
+export interface AgentContext {
+  flags: AgentFlags;
+  config: ClusterConfig;
+  client: HttpClient;
+  serving: ServingCertificate;
+  logger: Logger;
+  programs: AgentPrograms;
+  /** The tasks of the node. Parts are made before the agent, and may ask for them only after it. */
+  records: () => TaskRecord[];
+}
+
+export interface NodeSetup extends Preflight {
+  runtime: Runtime;
+  capacity: ResourceList;
+  devices: DevicePool;
+  /** Started. */
+  network: NodeNetwork;
+  cpus?: CpuPool;
+  /** Whether tasks can have addresses of their own. */
+  hasTaskNetworks: boolean;
+  /** Which, where it is not the controllers who choose. */
+  taskRange?: string;
+  /** For the tasks of the node. */
+  facts: NodeFacts;
+}
+
+export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
+  const { flags, client, logger, records } = context;
+  const { name, rootDirectory, runDirectory, logDirectory, imageDirectory } = flags;
+  for (const directory of [rootDirectory, runDirectory, logDirectory, imageDirectory])
+    await mkdir(directory, { recursive: true, mode: 0o711 });
+
+  const checked = await preflight(flags.driver, flags);
+  const { driver, cgroups } = checked;
+  const isConfined = driver !== 'unconfined';
+  logger[isConfined ? 'info' : 'warn']({ driver }, checked.reason);
+  const runtime = await openRuntime(driver, { ...flags, ...(cgroups ? { cgroups } : {}), logger });
+  const described = isConfined ? await readDevices(flags.cdiDirectories, logger) : [];
+  const devices = new DevicePool(described, records, flags.sharedGpus);
+  const disk = await diskCapacity(rootDirectory);
+  const capacity = machineCapacity({
+    ...disk,
+    ...(await bandwidthCapacity(flags)),
+    ...devices.capacity(),
+    ...flags.capacity,
+  });
+  const taskCidr = taskCidrOf(flags, driver);
+  const network = new NodeNetwork({
+    client,
+    addresses: allAddresses(flags),
+    node: name,
+    tasks: records,
+    directory: rootDirectory,
+    runDirectory,
+    taskCidr,
+    routes: flags.taskRoutes,
+    logger,
+    cell: flags.cell,
+    dnsPort: flags.dnsPort,
+    serviceProxy: flags.serviceProxy,
+  });
+  if (taskCidr !== undefined || flags.serviceProxy !== 'none') await claimNetwork(runDirectory);
+  await network.start();
+  const cpus = cgroups && (await openCpuPool({ flags, cgroups, logger, records }));
+  const setup = {
+    ...checked,
+    runtime,
+    capacity,
+    devices,
+    network,
+    ...(cpus ? { cpus } : {}),
+    hasTaskNetworks: taskCidr !== undefined,
+    ...(taskCidr === undefined || taskCidr === automatic ? {} : { taskRange: taskCidr }),
+  };
+  return { ...setup, facts: await factsOf(setup, context) };
+}
+
+async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): Promise<NodeFacts> {
+  const { flags, config, client, programs, logger } = context;
+  const {
+    driver,
+    cgroups,
+    capacity,
+    devices,
+    network,
+    cpus,
+    hasTaskNetworks,
+    userNamespaceProblem,
+    imageProblem,
+  } = setup;
+  const { name, address, secondAddress, rootDirectory, runDirectory, logDirectory, imageDirectory } = flags;
+  const { cgroupParent } = flags;
+  const clock = systemClock;
+  const directory = fenceDirectory(runDirectory);
+  const disk = cgroups && (await diskDeviceOf(rootDirectory));
+  const { leaseDurationSeconds, allowedHostPaths, sharedDirectories } = flags;
+  return {
+    name,
+    address,
+    secondAddress,
+    logDirectory,
+    keptLogs: new KeptLogs({
+      ...{ logDirectory, clock, logger },
+      keepMs: flags.keepLogsMs,
+      keepBytes: flags.keepLogsBytes,
+      areCopied: flags.logArchive !== undefined || flags.logExport !== undefined,
+    }),
+    imageDirectory,
+    cgroupParent,
+    ownDirectories: [runDirectory, logDirectory, imageDirectory, rootDirectory],
+    allowedHostPaths: [...allowedHostPaths, ...sharedDirectories],
+    sharedDirectories,
+    bootId: bootId(),
+    programs,
+    fetchCaches: new FetchCaches({ rootDirectory, client, clock }),
+    devices,
+    memoryBytes: resourceAmounts(capacity)['memory'] ?? 0,
+    volumeDirectory: volumeDirectoryIn(rootDirectory),
+    ...(driver === 'unconfined'
+      ? {}
+      : { claims: new ClaimDirectories({ rootDirectory, node: name, client, clock }) }),
+    ...(imageProblem === undefined ? {} : { imageProblem }),
+    userNamespaces: userNamespaceProblem === undefined ? {} : { problem: userNamespaceProblem },
+    apiAccess: new ApiAccess({ client, server: config.server, clock, certificateAuthority: config.ca ?? '' }),
+    certificates: new TaskCertificates({
+      client,
+      clock,
+      services: (namespace) =>
+        network.data.services().filter(({ metadata }) => metadata.namespace === namespace),
+    }),
+    ...(cpus ? { cpus } : {}),
+    ...(cgroups
+      ? { cgroups, fence: await Fence.open({ directory, leaseDurationSeconds, client, clock }) }
+      : {}),
+    ...(disk === undefined ? {} : { disk }),
+    ...(network.resolution ? { resolution: network.resolution } : {}),
+    ...(hasTaskNetworks
+      ? {
+          networks: new TaskNetworks({
+            runDirectory,
+            subnets: () => network.taskRanges,
+            masquerades: () => network.masquerades,
+            mtu: await linkMtu(address),
+            ...(network.sources ? { onLink: (link) => network.sources!.hold(link) } : {}),
+          }),
+        }
+      : {}),
+    ...(network.policies ? { policies: network.policies } : {}),
+    linkedServices: (namespace) => network.linkedServices(namespace),
+  };
+}
+
+/** Plain processes have no networks of their own, and an engine that was there before has its own ones. */
+function taskCidrOf({ taskCidr, criEndpoint }: AgentFlags, driver: DriverName): string | undefined {
+  return driver !== 'unconfined' && criEndpoint === undefined ? taskCidr : undefined;
+}

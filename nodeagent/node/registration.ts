@@ -1,0 +1,137 @@
+/**
+ * Keeps this node known to the API server: its Node object and its status. That the node lives is told apart from
+ * both, and cheaper, by its lease (node-lease.ts).
+ *
+ * Invariant: a node that somebody deleted stays out until its agent is started again, or the object is made by hand.
+ */
+import { Node } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
+import type { Client } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
+import {
+  changedStatus,
+  missingMarks,
+  type NodeIdentity,
+  type NodeState,
+  nodeLabels,
+  nodeSpec,
+  nodeStatus,
+} from './node-status.ts';
+
+export interface RegistrationOptions {
+  client: Client;
+  identity: NodeIdentity;
+  /** Looked up at every turn. */
+  observe: () => Promise<NodeState>;
+  logger: Logger;
+  clock?: Clock;
+}
+
+const statusIntervalMs = 10_000;
+/** How often the agent of a deleted node says that it is out. */
+const outIntervalMs = 600_000;
+
+export class Registration {
+  readonly #options: RegistrationOptions;
+  readonly #clock: Clock;
+  readonly #node: Informer<Node>;
+  readonly #status: Loop;
+  #isDeleted = false;
+
+  constructor(options: RegistrationOptions) {
+    this.#clock = options.clock ?? systemClock;
+    this.#options = { ...options, identity: { ...options.identity, startedMs: this.#clock.now() } };
+    const { client, identity, logger } = options;
+    this.#node = new Informer({
+      client,
+      resource: Node,
+      scope: { fieldSelector: `metadata.name=${identity.name}` },
+      clock: this.#clock,
+      logger,
+    });
+    this.#status = new Loop({
+      name: 'node-status',
+      step: () => this.#update(),
+      intervalMs: statusIntervalMs,
+      backoff: { baseMs: 200, maxMs: 2000 },
+      clock: this.#clock,
+      logger,
+    });
+  }
+
+  start(): void {
+    let isNobodysDecision = false;
+    // A backup from before the node joined knows nothing of it.
+    this.#node.onList((isRestored) => {
+      isNobodysDecision = isRestored;
+      queueMicrotask(() => {
+        isNobodysDecision = false;
+      });
+    });
+    this.#node.onChange(({ type }) => {
+      this.#isDeleted = type === 'deleted' && !isNobodysDecision;
+      this.#status.wake();
+    });
+    this.#node.start();
+    void this.#node.whenSynced().then(() => this.#status.start());
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#node.stop(), this.#status.stop()]);
+  }
+
+  /** The images changed, or something else that the status tells. */
+  wake(): void {
+    this.#status.wake();
+  }
+
+  async #update(): Promise<number | undefined> {
+    const { client, identity, observe, logger } = this.#options;
+    if (this.#isDeleted) {
+      logger.warn(
+        { node: identity.name },
+        'the node was deleted: it is out until this agent is started again',
+      );
+      return outIntervalMs;
+    }
+    const node = this.#node.cache.get(identity.name) ?? (await this.#register());
+    await this.#mark(node);
+    const changes = changedStatus(
+      node.status,
+      nodeStatus(identity, await observe(), node.status, this.#clock.now()),
+    );
+    if (!changes) return undefined;
+    const patch = { type: 'merge' as const, body: { status: changes } };
+    await client.patch(Node, { name: identity.name }, patch, { subresource: 'status' });
+    return undefined;
+  }
+
+  /** Labels an operator has changed are his: the API server refuses them, and the status goes on without. */
+  async #mark(node: Node): Promise<void> {
+    const { client, identity, logger } = this.#options;
+    const marks = missingMarks(node, identity);
+    if (!marks) return;
+    try {
+      await client.patch(Node, { name: identity.name }, { type: 'merge', body: marks });
+    } catch (error) {
+      if (!hasReason(error, 'Forbidden')) throw error;
+      logger.debug({ node: identity.name, err: error }, 'labels of the node stay as they are');
+    }
+  }
+
+  async #register(): Promise<Node> {
+    const { client, identity, logger } = this.#options;
+    const metadata = { name: identity.name, labels: nodeLabels(identity) };
+    try {
+      const node = await client.create(Node, { metadata, spec: nodeSpec(identity) });
+      logger.info({ node: identity.name }, 'registered the node');
+      return node;
+    } catch (error) {
+      if (!hasReason(error, 'AlreadyExists')) throw error;
+      return client.get(Node, { name: identity.name });
+    }
+  }
+}

@@ -1,0 +1,126 @@
+/** What the status of an object says of its notifications, however long a receiver is away and whatever comes and goes. */
+import { expect, test } from 'vitest';
+import { alarmTypes } from '../../../api/kinds/alerts/alarm-types.ts';
+import type { Notification, NotifyRule } from '../../../api/kinds/alerts/notify.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
+import { type Alarmed, decideNotifications } from '../../../controllers/alerts/decide.ts';
+import { afterAttempt, decideDelivery } from '../../../controllers/alerts/delivery/decide.ts';
+import { messageOf } from '../../../controllers/alerts/delivery/message.ts';
+import type { Trouble } from '../../../controllers/alerts/trouble.ts';
+
+const startMs = Date.parse('2030-01-01T00:00:00Z');
+const rules = (count: number): NotifyRule[] =>
+  Array.from({ length: count }, (_, at) => ({
+    on: [...alarmTypes],
+    webhook: { url: `https://chat.example/${at}` },
+  }));
+
+/** A probe whose troubles change minute by minute; what is pending is sent, or is not. */
+class Story {
+  minute = 0;
+  notify = rules(1);
+  notifications: Notification[] = [];
+
+  pass(troubles: readonly Omit<Trouble, 'since'>[], state?: 'Sent'): Alarmed {
+    const nowMs = startMs + this.minute++ * 60_000;
+    const since = timestamp(nowMs);
+    const standing = { troubles: troubles.map((each) => ({ ...each, since })), isWell: !isDown(troubles) };
+    this.notifications = decideNotifications(this.object, () => standing, nowMs);
+    const decided = this.object;
+    if (state) this.notifications = this.notifications.map((each) => ({ ...each, state }));
+    return decided;
+  }
+
+  get object(): Alarmed {
+    const { notify, notifications } = this;
+    const metadata = { name: 'shop', namespace: 'default', uid: 'u' };
+    return {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Probe',
+      metadata,
+      spec: { notify },
+      status: { notifications },
+    };
+  }
+}
+
+const isDown = (troubles: readonly Omit<Trouble, 'since'>[]): boolean =>
+  troubles.some(({ on }) => on === 'Failed');
+const down = { on: 'Failed', reason: 'Down', message: 'answered with 500' } as const;
+const certificate = { on: 'AtRisk', reason: 'CertificateEnds', message: 'its certificate ends' } as const;
+const budget = { on: 'AtRisk', reason: 'BudgetBurns', message: 'fails too often' } as const;
+
+test('what comes and goes for a day while a receiver is away does not fill the status', () => {
+  const story = new Story();
+  for (let times = 0; times < 700; times++) {
+    story.pass([down]);
+    story.pass([]);
+  }
+  const { notifications } = story;
+  expect(notifications.length).toBeLessThanOrEqual(20);
+  expect(notifications.at(-1)).toMatchObject({ on: 'Recovered', state: 'Pending' });
+  expect(notifications[0]).toMatchObject({ state: 'GivenUp', error: expect.stringContaining('too many') });
+});
+
+test('receivers that nobody names any more are forgotten', () => {
+  const story = new Story();
+  for (const rule of rules(100)) {
+    story.notify = [rule];
+    story.pass([down], 'Sent');
+  }
+  expect(story.notifications.length).toBeLessThanOrEqual(11);
+});
+
+test('two risks at once are told once to each of many receivers', () => {
+  const story = new Story();
+  story.notify = rules(10).flatMap((rule, at) => [
+    rule,
+    { on: rule.on, email: { to: [`${at}@example.com`] } },
+  ]);
+  story.pass([budget], 'Sent');
+  story.pass([budget, certificate], 'Sent');
+  const before = story.notifications;
+  for (let times = 0; times < 5; times++) story.pass([budget, certificate]);
+  expect(story.notifications).toEqual(before);
+  expect(before).toHaveLength(40);
+});
+
+test('that something is well again says after what, however much was told since, and what is not', () => {
+  const story = new Story();
+  story.pass([certificate, budget], 'Sent');
+  for (let times = 0; times < 10; times++) {
+    story.pass([certificate, budget, down], 'Sent');
+    story.pass([certificate, budget], 'Sent');
+  }
+  const tell = (object: Alarmed) => {
+    const notification = object.status.notifications!.find(({ state }) => state === 'Pending')!;
+    return messageOf([{ object, notification }]).alarms[0];
+  };
+  // Alertmanager knows one alert for both.
+  expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({
+    after: [],
+    message: 'well again after: AtRisk; still: its certificate ends',
+  });
+  expect(tell(story.pass([], 'Sent'))).toMatchObject({
+    after: ['AtRisk'],
+    message: 'all is well again after: AtRisk',
+  });
+});
+
+test('a clock that was ahead for a moment silences nobody, and has nobody called for ever', () => {
+  const story = new Story();
+  story.minute = 60 * 24 * 365;
+  story.pass([{ ...down, job: 'a' }]);
+  story.notifications = story.notifications.map((each) =>
+    afterAttempt(each, { isSent: false, error: 'answered with 503' }, startMs + story.minute * 60_000),
+  );
+  const told = story.notifications.map((notification) => ({ object: story.object, notification }));
+  expect(decideDelivery(told, startMs).waitMs).toBe(0);
+  let [notification] = story.notifications;
+  for (let times = 0; times < 200; times++)
+    notification = afterAttempt(notification!, { isSent: false }, startMs);
+  expect(notification?.state).toBe('GivenUp');
+  story.minute = 0;
+  story.pass([{ ...down, job: 'b' }]);
+  expect(story.notifications.map(({ job }) => job)).toEqual(['a', 'b']);
+});

@@ -1,0 +1,99 @@
+/** What tasks tell of themselves, and what becomes of it. */
+import { describe, expect, it, test } from 'vitest';
+import type { Task } from '../../../api/kinds/resources.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { findMetric, parseExposition } from '../../../controllers/horizontal-autoscaler/exposition.ts';
+import { ToldMetrics } from '../../../controllers/horizontal-autoscaler/told-metrics.ts';
+
+describe('the text of Prometheus', () => {
+  it('has a value for each set of labels, whatever stands in them', () => {
+    const told = parseExposition(
+      [
+        '# HELP http_requests_total All of them.',
+        '# TYPE http_requests_total counter',
+        'http_requests_total{path="/a b}",method="get"} 3 1700000000000',
+        'http_requests_total{path="\\"} 9"} 4',
+        'queue_length 7',
+        'broken',
+        'odd NaN',
+        'odd +Inf',
+      ].join('\r\n'),
+    );
+    expect([...told].map(([name, { series, isCounter }]) => [name, [...series.values()], isCounter])).toEqual(
+      [
+        ['http_requests_total', [3, 4], true],
+        ['queue_length', [7], false],
+      ],
+    );
+  });
+
+  it('knows a counter by its type, or by its name', () => {
+    const told = parseExposition(
+      '# TYPE work counter\nwork_total 1\n# TYPE took histogram\ntook_count 2\njobs_total 3\n# TYPE all_total gauge\nall_total 4',
+    );
+    const counters = [...told].filter(([, { isCounter }]) => isCounter).map(([name]) => name);
+    expect(counters).toEqual(['work_total', 'took_count', 'jobs_total']);
+    expect(findMetric(told, 'jobs_per_second')?.series.get('')).toBe(3);
+    expect(findMetric(told, 'jobs_per_minute')).toBeUndefined();
+  });
+});
+
+/** What the metric is, or why nobody knows, when a task answers with these texts ten seconds apart. */
+async function valuesOf(name: string, answers: readonly string[]): Promise<unknown[]> {
+  const [metrics, clock] = [new ToldMetrics(), new VirtualClock()];
+  const tasks = [
+    { metadata: { namespace: 'default', name: 'web-0-0', uid: 'u' }, status: { phase: 'Running' } },
+  ];
+  const seen: unknown[] = [];
+  for (const answer of answers) {
+    async function* stream() {
+      yield Buffer.from(answer);
+    }
+    const context = { key: 'default/web', clock, signal: new AbortController().signal, client: { stream } };
+    const reader = metrics.reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
+    seen.push(
+      await reader({ name }).then(
+        (values) => values.get('web-0-0'),
+        (error: Error) => error.message,
+      ),
+    );
+    await clock.advance(10_000);
+  }
+  return seen;
+}
+
+const readOnce = 'its rate is known when it has been read twice';
+
+test('a counter counts as a rate, also when it began anew', async () => {
+  const answers = [100, 250, 10, 'NaN', 25].map((value) => `requests_total ${value}`);
+  expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 15, 1, 'no task tells it', 0.75]);
+});
+
+test('a series of a counter that vanishes, returns or begins anew is no burst of requests', async () => {
+  const answers = [[1_000_000, 5000], [1_000_010, 5010], [1_000_020], [1_000_030, 5030], [1_000_040, 10]].map(
+    (workers) => workers.map((value, at) => `requests_total{worker="${at}"} ${value}`).join('\n'),
+  );
+  expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 2, 1, 1, 2]);
+});
+
+test('a gauge below 0 or beyond all numbers is unknown, and not a task without work', async () => {
+  const answers = ['load{a="1"} 3\nload{a="2"} 4', 'load -1', 'load{a="1"} 1e308\nload{a="2"} 1e308'];
+  expect(await valuesOf('load', answers)).toEqual([
+    7,
+    'web-0-0 says that it is -1',
+    'web-0-0 says that it is Infinity',
+  ]);
+});
+
+test('of a page that a task answers with in place of metrics, one line is told', async () => {
+  const tasks = [{ metadata: { namespace: 'default', name: 'web-0-0' }, status: { phase: 'Running' } }];
+  const stream = (): never => {
+    throw new Error(
+      '<HTML>\n<HEAD><TITLE>404 Not Found</TITLE></HEAD>\n<BODY>The URL was not found</BODY></HTML>',
+    );
+  };
+  const { signal } = new AbortController();
+  const context = { key: 'default/web', clock: new VirtualClock(), signal, client: { stream } };
+  const reader = new ToldMetrics().reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
+  await expect(reader({ name: 'load' })).rejects.toThrow(/^web-0-0 does not answer: 404 Not Found$/);
+});

@@ -1,0 +1,24 @@
+/** What a job says of the size of its tasks when their number follows their use. */
+import { expect, it } from 'vitest';
+import type { Job } from '../../../api/kinds/resources.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { withSizing } from '../../../controllers/vertical-autoscaler/conditions.ts';
+
+function sizedWith(scaledBy: string[], conditions?: Job['status']['conditions']) {
+  const containers = [{ name: 'main', uncappedTarget: { cpu: '4' } }];
+  const status = { recommendation: { containers, scaledBy }, conditions };
+  const job = { spec: { resources: { mode: 'Auto' } }, status } as unknown as Job;
+  return withSizing(job, { plan: { resizes: [], waiting: [] }, refusal: undefined }, 0);
+}
+
+it('names what it is scaled by, and blames no bound for that', () => {
+  expect(conditionOf(sizedWith([]), 'RightSized')?.reason).toBe('OutOfBounds');
+  const byCpu = sizedWith(['cpu']);
+  expect(conditionOf(byCpu, 'RightSized')).toMatchObject({
+    ...{ status: 'True', reason: 'ScaledByUse' },
+    message: expect.stringContaining("keep the template's cpu,"),
+  });
+  expect(conditionOf(sizedWith(['cpu', 'memory'], byCpu), 'RightSized')?.message).toContain(
+    'cpu and memory,',
+  );
+});

@@ -1,0 +1,135 @@
+/** A job whose tasks use what a test says, looked at once a minute as the controller does, on a clock of its own. */
+import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
+import { sizedSpec } from '../../../api/kinds/autoscaling/sized-tasks.ts';
+import type { Job, Task } from '../../../api/kinds/resources.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
+import { formatBytes, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
+import { ObjectCache } from '../../../client/object-cache.ts';
+import { decideSizes } from '../../../controllers/vertical-autoscaler/decide.ts';
+import { Memory } from '../../../controllers/vertical-autoscaler/memory.ts';
+import { recommend } from '../../../controllers/vertical-autoscaler/recommend.ts';
+
+const mebibyte = 1024 ** 2;
+const minute = 60_000;
+
+export interface Use {
+  /** In milli. */
+  cpu: number;
+  /** In MiB. */
+  memory: number;
+}
+
+export interface Options {
+  resources?: JobResources;
+  requests?: Record<string, string>;
+  limits?: Record<string, string>;
+  tasks?: number;
+  largest?: ResourceAmounts;
+}
+
+export class SizedJob {
+  nowMs = Date.parse('2030-01-07T00:00:00Z');
+  job: Job;
+  tasks: Task[];
+  /** How often its status was written, and its tasks were resized. */
+  writes = 0;
+  resizes = 0;
+  readonly #largest: ResourceAmounts;
+  readonly #jobs = new ObjectCache<Job>();
+  #memory = new Memory();
+
+  constructor({ resources, requests, limits, tasks = 1, largest = {} }: Options) {
+    this.#largest = largest;
+    const asked = { ...(requests ? { requests } : {}), ...(limits ? { limits } : {}) };
+    const spec = { containers: [{ name: 'main', resources: asked }], restartPolicy: 'Always' };
+    this.job = {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Job',
+      metadata: { namespace: 'default', name: 'web', uid: 'job' },
+      spec: {
+        type: 'Service',
+        replicas: tasks,
+        template: { metadata: {}, spec },
+        update: { maxSurge: 0 },
+        resources,
+      },
+      status: {},
+    } as unknown as Job;
+    this.tasks = Array.from({ length: tasks }, (_, index) => this.#taskOf(index));
+  }
+
+  #taskOf(index: number): Task {
+    return {
+      metadata: { namespace: 'default', name: `web-${index}-0`, uid: `task-${index}` },
+      spec: structuredClone(sizedSpec(this.job, this.job.spec.template.spec)),
+      status: { phase: 'Running' },
+    } as unknown as Task;
+  }
+
+  /** Time passes, in which the tasks use so much; `undefined`: they tell nothing. */
+  pass(use: Use | undefined | ((index: number) => Use | undefined), minutes = 1): this {
+    this.nowMs += minutes * minute;
+    this.tasks = this.tasks.map((task, index) => {
+      const own = typeof use === 'function' ? use(index) : use;
+      if (!own) return { ...task, status: { ...task.status, phase: 'Unknown' } };
+      const amounts = {
+        cpu: `${Math.round(own.cpu)}m`,
+        memory: formatBytes(Math.round(own.memory * mebibyte)),
+      };
+      const quantiles = { p50: amounts, p95: amounts, p99: amounts, peak: amounts };
+      const usage = { time: timestamp(this.nowMs), windowSeconds: 60, ...quantiles };
+      return { ...task, status: { ...task.status, phase: 'Running', usage } };
+    });
+    return this.look();
+  }
+
+  /** The kernel ends the container of a task. */
+  kill(index = 0): this {
+    const finishedAt = timestamp(this.nowMs);
+    const ended = { terminated: { exitCode: 137, reason: 'OOMKilled', finishedAt } };
+    const containerStatuses = [{ name: 'main', ready: false, restartCount: 1, state: {}, lastState: ended }];
+    this.tasks = this.tasks.map((task, at) =>
+      at === index ? { ...task, status: { ...task.status, containerStatuses } } : task,
+    );
+    return this;
+  }
+
+  look(): this {
+    const { job, tasks, nowMs } = this;
+    const evidence = this.#memory.look('default/web', job, { jobs: this.#jobs, tasks, nowMs });
+    const recommendation =
+      evidence && recommend(job, evidence, { least: {}, most: this.#largest, scaledBy: [], nowMs });
+    if (recommendation && recommendation !== job.status.recommendation) {
+      this.writes += 1;
+      this.job = { ...job, status: { ...job.status, recommendation } };
+    }
+    for (const { task, spec } of decideSizes(this.job, this.tasks, nowMs).resizes) {
+      this.resizes += 1;
+      this.tasks = this.tasks.map((other) => (other === task ? { ...task, spec } : other));
+    }
+    return this;
+  }
+
+  restartController(): this {
+    this.#memory = new Memory();
+    return this;
+  }
+
+  get target(): Use | undefined {
+    const [own] = this.job.status.recommendation?.containers ?? [];
+    return own && useOf(own.target);
+  }
+
+  requestsOf(index = 0): Use {
+    return useOf(this.tasks[index]?.spec.containers[0]?.resources.requests);
+  }
+
+  limitsOf(index = 0): Use {
+    return useOf(this.tasks[index]?.spec.containers[0]?.resources.limits);
+  }
+}
+
+function useOf(quantities: Record<string, string> | undefined): Use {
+  const { cpu = 0, memory = 0 } = resourceAmounts(quantities);
+  return { cpu, memory: memory / mebibyte };
+}

@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest';
+import {
+  type Guest,
+  returnCpu,
+  returnMemory,
+  starvingSince,
+} from '../../../nodeagent/overcommit/decide-return.ts';
+
+const mebibyte = 1024 ** 2;
+const reserveBytes = 100 * mebibyte;
+
+const guest = (uid: string, changes: Partial<Guest> = {}): Guest => ({
+  uid,
+  priority: 100_000,
+  requestedMemoryBytes: 300 * mebibyte,
+  memoryBytes: 200 * mebibyte,
+  workNanos: 1000,
+  isEnding: false,
+  ...changes,
+});
+
+const view = (leftMebibytes: number, ownersMebibytes = 0, atMs = 1000) => ({
+  atMs,
+  leftBytes: leftMebibytes * mebibyte,
+  ownersBytes: ownersMebibytes * mebibyte,
+  requestedBytes: 900 * mebibyte,
+});
+
+test('nobody ends while enough is left, whatever lent tasks do with it', () => {
+  expect(returnMemory(view(101), { guests: [guest('a')], reserveBytes })).toBeUndefined();
+  expect(
+    returnMemory(view(110, 500), { before: view(300, 500, 0), guests: [guest('a')], reserveBytes }),
+  ).toBeUndefined();
+});
+
+test('a lent task ends before an owner that grows has taken all', () => {
+  const decided = returnMemory(view(300, 550), {
+    before: view(350, 500, 0),
+    guests: [guest('a')],
+    reserveBytes,
+  });
+  expect(decided).toMatchObject({ uid: 'a', graceSeconds: 5 });
+  expect(decided?.message).toContain('300Mi was left on the node, and the task used 200Mi');
+});
+
+test('growth beyond what owners request ends nobody in advance', () => {
+  const before = view(350, 900, 0);
+  expect(returnMemory(view(300, 950), { before, guests: [guest('a')], reserveBytes })).toBeUndefined();
+});
+
+test('with next to nothing left it ends at once', () => {
+  expect(returnMemory(view(20), { guests: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
+});
+
+test('the lowest band goes first, in it who took too much, then the least work that is enough', () => {
+  const first = (...guests: Guest[]): string | undefined =>
+    returnMemory(view(0), { guests, reserveBytes })?.uid;
+  const old = guest('old', { workNanos: 9e9 });
+  expect(first(guest('batch'), { ...old, priority: 0 })).toBe('old');
+  expect(first(guest('young'), { ...old, requestedMemoryBytes: 1 })).toBe('old');
+  expect(first(old, guest('young'))).toBe('young');
+  expect(first(old, guest('tiny', { memoryBytes: mebibyte }))).toBe('old');
+  expect(first(guest('small', { memoryBytes: 2 * mebibyte }), guest('tiny', { memoryBytes: mebibyte }))).toBe(
+    'small',
+  );
+});
+
+test('what those that end already will leave counts, so that no more end than have to', () => {
+  const leaving = guest('leaving', { isEnding: true });
+  expect(returnMemory(view(0), { guests: [leaving, guest('b')], reserveBytes })).toBeUndefined();
+  const little = { ...leaving, memoryBytes: mebibyte };
+  expect(returnMemory(view(0), { guests: [little, guest('b')], reserveBytes })?.uid).toBe('b');
+});
+
+test('a lent task ends for want of cpu only after minutes with next to none', () => {
+  const cpu = (atMs: number, leftMilli: number) => ({ atMs, leftMilli, requestedMilli: 2000 });
+  const guests = [guest('a')];
+  expect(starvingSince(cpu(0, 500), undefined)).toBeUndefined();
+  const since = starvingSince(cpu(1000, 100), undefined);
+  expect(starvingSince(cpu(9000, 100), since)).toBe(1000);
+  expect(returnCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
+  expect(returnCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
+    'next to none for it (100m now)',
+  );
+  expect(returnCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
+});

@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import { afterEnd, afterTime, type Margin, newMargin } from '../../../nodeagent/overcommit/margin.ts';
+
+const hourMs = 3600_000;
+const budget = 0.01;
+
+/** `days` with so many lent tasks; `endEvery`: hours from one end to the next. */
+function lived(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY): Margin {
+  let margin = newMargin(0);
+  for (let hour = 1; hour <= days * 24; hour++) {
+    margin = afterTime(margin, { atMs: hour * hourMs, guests, budget });
+    if (hour % endEvery === 0) margin = afterEnd(margin, budget);
+  }
+  return margin;
+}
+
+test('more room stays unlent with each end that is too many, until nothing is lent', () => {
+  expect(lived(1, 10, 12).surging).toBeGreaterThan(newMargin(0).surging * 1.5);
+  expect(lived(30, 10, 24).surging).toBe(1);
+});
+
+test('slowly less stays unlent while ends are within the budget', () => {
+  const month = lived(30, 200, 24);
+  expect(month.surging).toBeLessThan(newMargin(0).surging * 0.8);
+  expect(lived(365, 200).surging).toBe(0.1);
+});
+
+test('a clock that is set back changes nothing', () => {
+  const margin = lived(1, 10);
+  expect(afterTime(margin, { atMs: 0, guests: 10, budget }).surging).toBe(margin.surging);
+});

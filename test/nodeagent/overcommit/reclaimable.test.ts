@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest';
+import { usualFading, usualCaution as usualForecast } from '../../../api/kinds/autoscaling/usage-forecast.ts';
+import {
+  type Forecasts,
+  followed,
+  nothing,
+  type Owner,
+  reclaimable,
+  told,
+} from '../../../nodeagent/overcommit/reclaimable.ts';
+
+const gibibyte = 1024 ** 3;
+const usualCaution = { ...usualForecast, surging: 0.5 };
+const requests = { cpuMilli: 4000, memoryBytes: 4 * gibibyte };
+const owner = (uid: string, share?: number): Owner => ({
+  uid,
+  requests,
+  ...(share === undefined
+    ? {}
+    : { used: { cpuMilli: requests.cpuMilli * share, memoryBytes: requests.memoryBytes * share } }),
+});
+
+/** Looks once every ten seconds. */
+function watched(owners: readonly Owner[], minutes: number, known: Forecasts = {}, from = 0): Forecasts {
+  let forecasts = known;
+  for (let at = 0; at <= minutes * 6; at++)
+    forecasts = followed(forecasts, owners, { atMs: (from + at / 6) * 60_000, fading: usualFading });
+  return forecasts;
+}
+
+test('what a task leaves unused can be lent after some minutes, less the margin', () => {
+  const owners = [owner('a', 0.25)];
+  expect(reclaimable(watched(owners, 0), owners, usualCaution).cpuMilli).toBe(0);
+  const later = reclaimable(watched(owners, 60), owners, usualCaution);
+  expect(later.cpuMilli).toBeGreaterThan(2700);
+  expect(later.cpuMilli).toBeLessThan(2900);
+  expect(later.memoryBytes / gibibyte).toBeCloseTo(later.cpuMilli / 1000, 1);
+});
+
+test('what half of the owners leave stays unlent, that of those who leave the most', () => {
+  const owners = [owner('a', 0.1), owner('b', 0.5), owner('c', 0.8)];
+  const forecasts = watched(owners, 60);
+  const lent = (surging: number): number =>
+    reclaimable(forecasts, owners, { ...usualForecast, surging }).cpuMilli / requests.cpuMilli;
+  expect(lent(0)).toBeCloseTo(0.88 + 0.42 + 0.08, 1);
+  expect(lent(0.5)).toBeCloseTo(0.42 + 0.08, 1);
+  expect(lent(1)).toBe(0);
+});
+
+test('a task that takes back what it left has it lent no more at the next look', () => {
+  const calm = watched([owner('a', 0.25)], 60);
+  const owners = [owner('a', 0.9)];
+  expect(reclaimable(watched(owners, 0, calm, 61), owners, usualCaution)).toEqual(nothing);
+});
+
+test('tasks that are not measured, or gone, lend nothing', () => {
+  const known = watched([owner('a', 0.25)], 60);
+  expect(reclaimable(watched([owner('b')], 60), [owner('b')], usualCaution)).toEqual(nothing);
+  expect(Object.keys(watched([], 0, known))).toEqual([]);
+});
+
+test('the status changes in steps, at once when there is less, and not to and fro', () => {
+  const node = { cpuMilli: 10_000, memoryBytes: 100 * gibibyte };
+  const at = (before: number, now: number): number =>
+    told({ ...nothing, cpuMilli: before }, { ...nothing, cpuMilli: now }, node).cpuMilli;
+  expect([at(0, 999), at(0, 1000), at(0, 1734)]).toEqual([0, 1000, 1500]);
+  expect([at(1000, 1900), at(1000, 800), at(1000, 749)]).toEqual([1000, 1000, 500]);
+  expect(at(1000, 0)).toBe(0);
+});

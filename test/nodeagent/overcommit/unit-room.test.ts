@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { takenRoom } from '../../../api/kinds/reservations/taken-room.ts';
+import { unusedUnits } from '../../../nodeagent/overcommit/unit-room.ts';
+import { taskOf } from '../../scheduler/cell.ts';
+
+test('what a unit keeps can be lent, less what the tasks in it have', () => {
+  const unit = taskOf('unit', { reservation: 'night', requests: { cpu: '4', memory: '1Gi' } });
+  const guest = taskOf('guest', { unit: 'unit', requests: { cpu: '3' } });
+  const other = taskOf('other', { requests: { cpu: '8' } });
+  expect(unusedUnits([unit, guest, other])).toEqual({ cpuMilli: 1000, memoryBytes: 1024 ** 3 });
+  const ended = { ...guest, status: { phase: 'Succeeded' as const } };
+  expect(unusedUnits([unit, ended]).cpuMilli).toBe(4000);
+});
+
+test('a task in a unit takes no room of its node beside it, but for what it has grown beyond', () => {
+  const unit = taskOf('unit', { reservation: 'night', requests: { cpu: '4' } });
+  const guest = taskOf('guest', { unit: 'unit', requests: { cpu: '3' } });
+  expect(takenRoom([unit, guest])).toEqual({ cpu: 4000, pods: 2 });
+  expect(takenRoom([unit, guest, { ...guest, metadata: { ...guest.metadata, name: 'second' } }])).toEqual({
+    cpu: 6000,
+    pods: 3,
+  });
+  expect(takenRoom([guest])).toEqual({ cpu: 3000, pods: 1 });
+});

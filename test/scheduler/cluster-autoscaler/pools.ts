@@ -1,0 +1,115 @@
+/** Pools and a copy of a cell in a few words, for tests of scaling. */
+import type { Task } from '../../../api/kinds/resources.ts';
+import { resourceAmounts } from '../../../api/meta/quantity.ts';
+import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
+import { Profile } from '../../../scheduler/core/profile.ts';
+import { CellFork } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
+import type { Pool, PoolDecision } from '../../../scheduler/cluster-autoscaler/pool.ts';
+import { type Outcome, PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
+import { type NodeWords, nodeOf, type TaskWords, taskOf } from '../cell.ts';
+
+export interface PoolWords extends Partial<Omit<Pool, 'machine'>> {
+  cpu?: number;
+  memory?: string;
+  labels?: Record<string, string>;
+  taints?: Pool['machine']['taints'];
+}
+
+export function poolOf(name: string, words: PoolWords = {}): Pool {
+  const { cpu = 4, memory = '8Gi', labels = {}, taints = [], ...own } = words;
+  return {
+    name,
+    machine: {
+      name: '',
+      allocatable: resourceAmounts({ cpu, memory, pods: 110 }),
+      labels: { pool: name, ...labels },
+      taints,
+      devices: [],
+      images: new Map(),
+      ready: true,
+      unschedulable: false,
+      givesVolumes: true,
+    },
+    cost: 1,
+    min: 0,
+    max: 100,
+    warm: 0,
+    idleAfterMs: 60_000,
+    arrivesWithinMs: 300_000,
+    wanted: 0,
+    leaving: [],
+    nodes: [],
+    ...own,
+  };
+}
+
+/** Batch work unless it is said otherwise. */
+export function workOf(name: string, words: TaskWords = {}): Task {
+  return taskOf(name, { priority: 100_000, restartPolicy: 'Never', requests: { cpu: '1' }, ...words });
+}
+
+export function serviceOf(name: string, words: TaskWords = {}): Task {
+  return workOf(name, { priority: 200_000, restartPolicy: 'Always', ...words });
+}
+
+/** Machines come as soon as they are wanted, and go when they are told. */
+export class PoolCell {
+  readonly fork = new CellFork();
+  readonly scaler = new PoolScaler(this.fork, new Profile());
+  readonly pools: Pool[];
+  readonly waiting = new Map<string, Task>();
+  nowMs = 0;
+  #count = 0;
+
+  constructor(...pools: Pool[]) {
+    this.pools = pools;
+  }
+
+  addNode(pool: string, name = `${pool}-${this.#count++}`, words: NodeWords = {}): string {
+    const own = this.pools.find((one) => one.name === pool)!;
+    const { cpu = 0, memory = 0 } = own.machine.allocatable;
+    const allocatable = { cpu: `${cpu}m`, memory: `${memory}`, pods: '110' };
+    const node = nodeOf(name, { allocatable, labels: { ...own.machine.labels }, ...words });
+    this.fork.set(node);
+    own.nodes = [...own.nodes, { name, sinceMs: this.nowMs }];
+    own.wanted = Math.max(own.wanted, own.nodes.length - own.leaving.length);
+    return name;
+  }
+
+  removeNode(name: string): void {
+    this.fork.remove(nodeOf(name));
+    for (const pool of this.pools) {
+      pool.nodes = pool.nodes.filter((node) => node.name !== name);
+      pool.leaving = pool.leaving.filter((one) => one !== name);
+    }
+  }
+
+  run(task: Task, nodeName: string): void {
+    this.waiting.delete(task.metadata.uid ?? '');
+    this.fork.set({ ...task, spec: { ...task.spec, nodeName }, status: { phase: 'Running' } } as Task);
+  }
+
+  wait(...tasks: Task[]): void {
+    for (const task of tasks) this.waiting.set(task.metadata.uid ?? '', task);
+  }
+
+  look(afterMs = 0): Outcome {
+    this.nowMs += afterMs;
+    const waiting = [...this.waiting.values()].map((task) => schedulingTask(task));
+    const outcome = this.scaler.look({ pools: this.pools, waiting, nowMs: this.nowMs });
+    for (const pool of this.pools) Object.assign(pool, outcome.decisions.get(pool.name));
+    return outcome;
+  }
+
+  /** By pool: how many are wanted, and who leaves. */
+  decide(afterMs = 0): Record<string, Omit<PoolDecision, 'reason'>> {
+    const { decisions } = this.look(afterMs);
+    return Object.fromEntries(
+      [...decisions].map(([name, { wanted, leaving }]) => [name, { wanted, leaving }]),
+    );
+  }
+
+  wanted(afterMs = 0): Record<string, number> {
+    return Object.fromEntries([...this.look(afterMs).decisions].map(([name, { wanted }]) => [name, wanted]));
+  }
+}

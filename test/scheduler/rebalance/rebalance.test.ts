@@ -1,0 +1,177 @@
+/** Moves that make a cell better, decided by the production core on a copy of it. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
+import {
+  type Move,
+  type ObjectiveName,
+  planMoves,
+  type RebalanceOptions,
+} from '../../../scheduler/rebalance/rebalance.ts';
+import { planTasks } from '../../../scheduler/what-if/plan-tasks.ts';
+import { nodeOf, taskOf } from '../cell.ts';
+
+interface Cell {
+  nodes: Node[];
+  tasks: Task[];
+  jobs: Job[];
+}
+
+const allocatable = { cpu: '4', memory: '8Gi', pods: '20' };
+
+/** `spots`: the node of each of its tasks. */
+function serve(
+  name: string,
+  cpu: string,
+  spots: readonly string[],
+  spec: object = {},
+): Pick<Cell, 'tasks' | 'jobs'> {
+  const replicas = spots.length;
+  const job = {
+    kind: 'Job',
+    metadata: { namespace: 'default', name, uid: name, generation: 1 },
+    spec: { type: 'Service', replicas, update: { maxSurge: 1, minReadySeconds: 0 }, ...spec },
+    status: { observedGeneration: 1, replicas, readyReplicas: replicas },
+  } as unknown as Job;
+  const tasks = spots.map((nodeName, index) => {
+    const requests = { cpu, memory: '64Mi' };
+    const task = taskOf(`${name}-${index}-0`, { job: name, index, requests, nodeName, phase: 'Running' });
+    const owner = { apiVersion: 'gantry.dev/v1', kind: 'Job', name, uid: name, controller: true };
+    return { ...task, metadata: { ...task.metadata, ownerReferences: [owner] } };
+  });
+  return { tasks, jobs: [job] };
+}
+
+function cellOf(nodes: readonly string[], ...services: Pick<Cell, 'tasks' | 'jobs'>[]): Cell {
+  return {
+    nodes: nodes.map((name) =>
+      nodeOf(name, { allocatable, labels: { 'topology.kubernetes.io/zone': name[0]! } }),
+    ),
+    tasks: services.flatMap(({ tasks }) => tasks),
+    jobs: services.flatMap(({ jobs }) => jobs),
+  };
+}
+
+function plan(
+  cell: Cell,
+  objective: ObjectiveName,
+  { waiting = [], ...options }: Partial<RebalanceOptions> & { waiting?: Task[] } = {},
+): Move[] {
+  return planMoves(cell, waiting, { objectives: new Set([objective]), atMost: 100, ...options });
+}
+
+const told = (moves: readonly Move[]): string[] =>
+  moves.map(({ task, from, to, gain }) => `${task.metadata.name} ${from} > ${to}: ${gain}`);
+
+/** What the scheduler makes of those that wait, and who is left. */
+function placed(cell: Cell, waiting: readonly Task[]): { cell: Cell; waiting: Task[] } {
+  const planned = planTasks({ ...cell, preempts: false }, waiting);
+  const bound = planned.flatMap(({ task, node }) => (node === undefined ? [] : [onNode(task, node)]));
+  return {
+    cell: { ...cell, tasks: [...cell.tasks, ...bound] },
+    waiting: planned.flatMap(({ task, node }) => (node === undefined ? [task] : [])),
+  };
+}
+
+const onNode = (task: Task, nodeName: string): Task => ({ ...task, spec: { ...task.spec, nodeName } });
+
+describe('a rebalance', () => {
+  it('spreads what came too close together when a node was gone', () => {
+    const cell = cellOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
+    expect(told(plan(cell, 'spread'))).toEqual([
+      'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; then 2',
+    ]);
+  });
+
+  it('makes room for what waits', () => {
+    const cell = cellOf(['a1', 'a2'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
+    const big = taskOf('big', { requests: { cpu: '4', memory: '1Gi' } });
+    expect(told(plan(cell, 'room', { waiting: [big] }))).toEqual([
+      'y-0-0 a2 > a1: room on a2 for default/big (cpu 4, memory 1Gi)',
+    ]);
+  });
+
+  it('moves several out of the way where one is not enough', () => {
+    const services = ['a1', 'a1', 'a2', 'a2'].map((node, at) => serve('xyzw'[at]!, '1', [node]));
+    const cell = cellOf(['a1', 'a2'], ...services);
+    const big = taskOf('big', { requests: { cpu: '4' } });
+    const moves = plan(cell, 'room', { waiting: [big] });
+    expect(moves.map(({ task, to }) => `${task.metadata.name} > ${to}`)).toEqual([
+      'x-0-0 > a2',
+      'y-0-0 > a2',
+    ]);
+    expect(plan(cell, 'room', { waiting: [big], atMost: 1 })).toEqual([]);
+  });
+
+  it('frees machines whose tasks fit on others that are in use', () => {
+    const cell = cellOf(['a1', 'a2', 'a3'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
+    expect(told(plan(cell, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes free']);
+  });
+
+  it('brings down the fullest', () => {
+    const cell = cellOf(
+      ['a1', 'a2'],
+      serve('x', '1', ['a1']),
+      serve('y', '1', ['a1']),
+      serve('z', '1', ['a1']),
+    );
+    expect(told(plan(cell, 'even'))).toEqual(['x-0-0 a1 > a2: a1 is 75 % full, a2 0 %; then 50 % and 25 %']);
+  });
+
+  it('moves nobody who would be missed, unless that is allowed', () => {
+    const cell = cellOf(['a1', 'a2'], serve('web', '100m', ['a1', 'a1'], { update: { maxSurge: 0 } }));
+    expect(plan(cell, 'spread')).toEqual([]);
+    expect(plan(cell, 'spread', { allowGaps: true })).toMatchObject([{ to: 'a2', standIn: false }]);
+  });
+
+  it('leaves batch work, jobs that change, and tasks that say so where they are', () => {
+    const spots = ['a1', 'a1'];
+    const batch = cellOf(['a1', 'a2'], serve('sums', '100m', spots, { type: 'Batch' }));
+    expect(plan(batch, 'spread', { allowGaps: true })).toEqual([]);
+    const changing = cellOf(['a1', 'a2'], serve('web', '100m', spots, { replicas: 3 }));
+    expect(plan(changing, 'spread')).toEqual([]);
+    const kept = cellOf(['a1', 'a2'], serve('web', '100m', spots));
+    for (const { metadata } of kept.tasks) metadata.annotations = { 'karpenter.sh/do-not-disrupt': 'true' };
+    expect(plan(kept, 'spread')).toEqual([]);
+  });
+
+  const nodes = ['a1', 'a2', 'b1', 'b2'];
+  const service = fc.record({
+    cpu: fc.constantFrom('250m', '500m', '1', '1500m'),
+    spots: fc.array(fc.constantFrom(...nodes), { minLength: 1, maxLength: 4 }),
+  });
+  const objectives = fc.constantFrom<ObjectiveName[]>(
+    ['room', 'spread'],
+    ['room', 'spread', 'pack'],
+    ['room', 'spread', 'even'],
+    ['pack'],
+    ['even'],
+  );
+
+  it('comes to an end on any cell, and never back to what was before', () => {
+    fc.assert(
+      fc.property(
+        fc.array(service, { maxLength: 6 }),
+        objectives,
+        fc.array(fc.constantFrom('1', '2', '3'), { maxLength: 2 }),
+        (services, chosen, sizes) => {
+          const initial = cellOf(nodes, ...services.map(({ cpu, spots }, at) => serve(`s${at}`, cpu, spots)));
+          const asked = sizes.map((cpu, at) => taskOf(`waits-${at}`, { requests: { cpu } }));
+          let { cell, waiting } = placed(initial, asked);
+          const seen = new Set<string>();
+          for (;;) {
+            const state = JSON.stringify(cell.tasks.map(({ spec }) => spec.nodeName));
+            expect(seen).not.toContain(state);
+            seen.add(state);
+            // As `gantry rebalance` does it: one by one, each decided anew.
+            const [move] = planMoves(cell, waiting, { objectives: new Set(chosen), atMost: 100 });
+            if (!move) return;
+            const tasks = cell.tasks.map((task) => (task === move.task ? onNode(task, move.to) : task));
+            ({ cell, waiting } = placed({ ...cell, tasks }, waiting));
+          }
+        },
+      ),
+      { numRuns: 200 },
+    );
+  });
+});
