@@ -20,26 +20,30 @@ import {
   writeFileSync,
 } from 'node:fs';
 
-const entries = [
-  'cli/main',
-  'api/server/main',
-  'controllers/main',
-  'controllers/ingress/proxy/main',
-  'scheduler/main',
-  'nodeagent/main',
-  'nodeagent/fetch/main',
-  'nodeagent/simulated/main',
-  'frameworks/main',
-  'cluster/supervisor-main',
-  'cluster/dashboard/main',
-  'cluster/machines/main',
-  'cluster/pool/main',
-  'cluster/releases/main',
-  'client/index',
-  'client/rx',
-  'scheduler/library/index',
-  'cluster/testing',
-];
+/**
+ * The path of each program in dist/, and its source. These paths must not change: systemd units, stored NodePools, users'
+ * scripts and the upgrade command of earlier versions refer to them.
+ */
+const entries = {
+  'cli/main': 'cli/main.ts',
+  'api/server/main': 'api/server/main.ts',
+  'controllers/main': 'controllers/main.ts',
+  'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
+  'scheduler/main': 'scheduler/main.ts',
+  'nodeagent/main': 'nodeagent/main.ts',
+  'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',
+  'nodeagent/simulated/main': 'nodeagent/simulated/main.ts',
+  'frameworks/main': 'mesos/main.ts',
+  'cluster/supervisor-main': 'cluster/local/supervisor-main.ts',
+  'cluster/dashboard/main': 'dashboard/server/main.ts',
+  'cluster/machines/main': 'cluster/install/main.ts',
+  'cluster/pool/main': 'cluster/local/node-pool/main.ts',
+  'cluster/releases/main': 'cluster/upgrade/main.ts',
+  'client/index': 'client/index.ts',
+  'client/rx': 'client/rx.ts',
+  'scheduler/library/index': 'scheduler/library/index.ts',
+  'cluster/testing': 'cluster/testing/index.ts',
+};
 
 /** Files of earlier builds that stay in dist/chunks: about ten builds. */
 const maximumOldChunks = 1000;
@@ -119,15 +123,17 @@ function digestOfSources() {
   const digest = createHash('sha256');
   const isSource = (path) => /\.(tsx?|css|html|json)$/.test(path) && !path.includes('node_modules');
   for (const folder of [
+    'lib',
     'api',
     'client',
     'controllers',
     'scheduler',
     'nodeagent',
-    'frameworks',
+    'mesos',
+    'operations',
     'cli',
     'cluster',
-    'web',
+    'dashboard',
   ])
     for (const path of readdirSync(folder, { recursive: true }).filter(isSource).sort())
       digest.update(`${folder}/${path}\0`).update(readFileSync(`${folder}/${path}`));
@@ -149,9 +155,8 @@ async function buildAll(digest) {
   const { build } = await import('esbuild');
   try {
     await build({
-      entryPoints: entries.map((entry) => `${entry}.ts`),
+      entryPoints: entries,
       outdir: draft,
-      outbase: '.',
       bundle: true,
       splitting: true,
       chunkNames: 'chunks/[name]-[hash]',
@@ -185,7 +190,7 @@ async function buildAll(digest) {
       logLevel: 'warning',
     });
     await build({
-      entryPoints: ['dashboard/web/main.tsx', 'web/main.css', 'dashboard/web/shell.ts', 'web/shell.css'],
+      entryPoints: ['main.tsx', 'main.css', 'shell.ts', 'shell.css'].map((file) => `dashboard/web/${file}`),
       outdir: `${draft}/web`,
       bundle: true,
       minify: true,
@@ -195,7 +200,7 @@ async function buildAll(digest) {
       jsxImportSource: 'preact',
       logLevel: 'warning',
     });
-    for (const page of ['index.html', 'shell.html']) copyFileSync(`web/${page}`, `${draft}/web/${page}`);
+    for (const page of ['index.html', 'shell.html']) copyFileSync(`dashboard/web/${page}`, `${draft}/web/${page}`);
     keepOldChunks(draft);
     writeFileSync(`${draft}/.built`, digest);
     replaceDirectory(draft, 'dist');

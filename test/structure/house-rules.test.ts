@@ -7,8 +7,8 @@ const sayNothing = /^(utils?|helpers?|common|misc|shared|manager)\.ts$/;
 
 /** The files of code that may use what the rest has injected. */
 const injected: [what: RegExp, allowedIn: RegExp][] = [
-  [/\bDate\.now\(|(?<![.\w])set(Timeout|Interval)\(/, /^api\/meta\/clock\.ts$/],
-  [/\bMath\.random\(/, /^api\/meta\/random\.ts$/],
+  [/\bDate\.now\(|(?<![.\w])set(Timeout|Interval)\(/, /^lib\/clock\.ts$/],
+  [/\bMath\.random\(/, /^lib\/random\.ts$/],
   [
     /\bprocess\.(argv|env)\b/,
     /(^|\/)([\w-]+-)?main\.ts$|^cluster\/(commands|supervisor)\.ts$|^client\/access\/(in-cluster-config|kubeconfig-paths|machine-certificates)\.ts$/,
@@ -39,7 +39,7 @@ describe('the house rules', () => {
 describe('ARCHITECTURE.md', () => {
   const named = [
     ...textOf('ARCHITECTURE.md').matchAll(
-      /`((?:api|client|controllers|scheduler|nodeagent|cli|cluster|test)\/[\w/-]+\.ts)`/g,
+      /`((?:lib|api|client|controllers|scheduler|nodeagent|mesos|cluster|operations|cli|dashboard|test)\/[\w/-]+\.ts)`/g,
     ),
   ].map(([, file = '']) => file);
 

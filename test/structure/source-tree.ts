@@ -5,6 +5,7 @@ import { join, relative, resolve } from 'node:path';
 export const root = resolve(import.meta.dirname, '../..');
 
 export const sourceFolders = [
+  'lib',
   'api/meta',
   'api/kinds',
   'api/store',
@@ -13,10 +14,12 @@ export const sourceFolders = [
   'controllers',
   'scheduler',
   'nodeagent',
-  'frameworks',
+  'mesos',
+  'operations',
   'cli',
   'cluster',
-  'web',
+  'dashboard/server',
+  'dashboard/web',
 ];
 
 export const sourceFiles: string[] = sourceFolders
