@@ -1,8 +1,4 @@
-/**
- * The cell as the API server has it now, for the questions of `why`, `plan` and `plan drain`.
- *
- * This room: what would happen if: a live cluster, and the scheduler's code on a copy of it.
- */
+/** The cell as the API server has it now, for the questions of `why`, `plan` and `plan drain`. */
 import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
 import {
   Job,

@@ -95,7 +95,7 @@ const command = new Command('gantry-apiserver')
   )
   .option('--audit-log <file>', 'file of the audit log')
   .option('--audit-policy-file <file>', 'which requests the audit log records: a Policy of audit.k8s.io/v1')
-  .option('--dashboard-socket <file>', 'where cluster/dashboard/main listens: it answers /ui')
+  .option('--dashboard-socket <file>', 'Unix socket of the dashboard process, which serves /ui')
   .option(
     '--service-cidr <range>',
     'addresses of services are allotted from it; with a comma, a range of each IP family: 10.96.0.0/16,fd96::/112',

@@ -1,8 +1,6 @@
 /**
  * A control plane for benchmarks: the built API server (and scheduler) as processes of their own over
  * TLS, with simulated nodes that are objects only. The load comes from the benchmark's process.
- *
- * This room: what benchmarks have in common, or are too long without.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,8 +1,4 @@
-/**
- * `gantry get`: objects as a table or in another form, once or, with -w, as they change.
- *
- * This room: commands for objects of any kind, and for clusters.
- */
+/** `gantry get`: objects as a table or in another form, once or, with -w, as they change. */
 import { names } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';

@@ -1,8 +1,6 @@
 /**
  * Descriptions as text: `Key:   value` lines, nested by two spaces, values of one level in one column.
  * The describers say what; this says where it stands.
- *
- * This room: what `gantry describe` says of each kind.
  */
 import { humanDuration } from '../../lib/duration.ts';
 

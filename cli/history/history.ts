@@ -1,7 +1,5 @@
 /**
  * `gantry history`: what was changed of an object, when and by whom; `gantry undo` takes the last change back.
- *
- * This room: commands that look at the past, and how moments of it are named and found.
  */
 import { Job, PersistentVolume } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';

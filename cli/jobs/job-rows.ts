@@ -1,8 +1,4 @@
-/**
- * The commands that jobs have to themselves.
- *
- * This room: commands for jobs.
- */
+/** The commands that jobs have to themselves. */
 import type { CommandRow } from '../command.ts';
 import { all, type CommandFlag, dryRun, selector } from '../command-flags.ts';
 

@@ -1,8 +1,4 @@
-/**
- * Rows of the command table: taking nodes out of use and back.
- *
- * This room: commands for nodes and the images on them.
- */
+/** Rows of the command table: taking nodes out of use and back. */
 import type { CommandRow } from '../command.ts';
 import { type CommandFlag, profile } from '../command-flags.ts';
 

@@ -1,8 +1,4 @@
-/**
- * Rows of the command table: logs of tasks, and streams to them.
- *
- * This room: commands for running tasks, and the terminal they are joined with.
- */
+/** Rows of the command table: logs of tasks, and streams to them. */
 import type { CommandRow } from '../command.ts';
 import { selector } from '../command-flags.ts';
 

@@ -4,8 +4,6 @@
  * Several files are merged as kubectl merges them: the first to name a cluster, user, context or current
  * context wins. Relative paths in a file are relative to that file. JSON is read without loading the
  * YAML parser, which a short-lived process would feel.
- *
- * This room: how to reach a cluster, and as whom.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

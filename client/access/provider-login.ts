@@ -1,8 +1,6 @@
 /**
  * How a person gets tokens from an OpenID Connect provider: in a browser, which brings the answer back to this machine
  * (authorization code with PKCE), or on another device with a short code. The protocol is openid-client's.
- *
- * This room: who people are to a cluster: logging in with a provider, tokens, kubeconfigs of their own.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

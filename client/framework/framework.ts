@@ -6,8 +6,6 @@
  *     .onOffers((offers, { launch }) => launch(offers[0], [{ id: 'first', command: 'date', requests: { cpu: 0.1 } }]))
  *     .onStatus(({ id, phase }) => console.log(id, phase))
  *     .run();
- *
- * This room: frameworks, from what a program says of its own to the connection with the master.
  */
 import { FrameworkSession } from './framework-session.ts';
 import type { FrameworkHandlers, FrameworkOptions, Handler } from './framework-terms.ts';

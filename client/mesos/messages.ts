@@ -2,8 +2,6 @@
  * What schedulers, executors and operators of Mesos say and hear (Mesos' v1 API), as its JSON has it: names with
  * underscores, words for enums, bytes in base64, whole numbers of nanoseconds. Only what is read or written here; a
  * message may carry more.
- *
- * This room: the language of Mesos, on the wire and in types.
  */
 
 export interface Value {

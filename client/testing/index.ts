@@ -1,7 +1,5 @@
 /**
  * For tests of programs written with the SDK: time that stands still, faults on order, waiting without sleeping.
- *
- * This room: what tests of programs written with the SDK need.
  */
 export { VirtualClock } from '../../lib/clock.ts';
 export { silentLogger } from '../../lib/logger.ts';

@@ -1,8 +1,6 @@
 /**
  * How requests get to an API server: over TLS (https-transport.ts), or into one in the same process
  * (tests). Errors that a transport throws are ApiErrors; an answer of any status is an answer.
- *
- * This room: how requests and streams travel to a server, and come in at our own.
  */
 export interface TransportRequest {
   method: string;

@@ -4,8 +4,6 @@
  * Its files are `ca.crt`, `member.crt` and `member.key` in one directory, of an authority that is for the store alone: whoever
  * has a certificate of it can read and write everything. The certificate is for the member's address and 127.0.0.1, as a
  * server and as a client.
- *
- * This room: the store of several servers.
  */
 
 import { join } from 'node:path';

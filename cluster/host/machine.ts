@@ -1,8 +1,4 @@
-/**
- * What this machine can do: system packages, the driver its nodes can have, namespaces.
- *
- * This room: what a local cluster takes of its machine.
- */
+/** What this machine can do: system packages, the driver its nodes can have, namespaces. */
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Driver, UpOptions } from '../options.ts';

@@ -4,8 +4,6 @@
  *   /etc/gantry        machine.json (MachineRecord), pki/, pki/store/, admin.kubeconfig and those of its processes
  *   /var/lib/gantry    store/, node/ (images, volumes, records of tasks), logs/
  *   /run/gantry        parts.json, node/
- *
- * This room: clusters on several machines, one command a machine (docs/design/0024).
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -46,7 +44,7 @@ export interface ServerRecord extends Pick<ClusterRecord, 'store'>, ApiServerSet
 }
 
 export interface MemberRecord {
-  /** What it is started with for the first time (cluster/members); absent: it was the first. */
+  /** What it is started with for the first time (cluster/etcd); absent: it was the first. */
   joining?: string;
   /** The cluster has removed it. The machine runs no server processes until it joins again. */
   isRemoved?: boolean;

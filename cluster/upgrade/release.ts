@@ -1,7 +1,5 @@
 /**
  * A build of Gantry that a cluster is to run: from a checkout, an installed package, or an archive of one, as people have it.
- *
- * This room: builds on their way to the machines of a cluster (docs/design/0031).
  */
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';

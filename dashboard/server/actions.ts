@@ -1,8 +1,6 @@
 /**
  * What the dashboard's buttons do: the commands of this program, with their own checks and words, as the user who opened the
  * dashboard.
- *
- * This room: what the pages of the dashboard ask for that commands of this program know how to do.
  */
 import { type KindNames, names } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';

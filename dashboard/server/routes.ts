@@ -10,8 +10,6 @@
  *   POST /actions                              an ActionRequest; answers with what the command prints, as it comes
  *   a WebSocket to /shell/<namespace>/<task>/<container>
  *
- * This room: the dashboard's server: what it lets through, and from whom.
- *
  * Whoever asks for more than the pages needs a key, as a bearer token. Whose it is, the door says.
  */
 import { readFile } from 'node:fs/promises';

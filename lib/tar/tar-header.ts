@@ -1,8 +1,4 @@
-/**
- * The 512-byte blocks of a tar archive (POSIX ustar, with pax records for what does not fit). Pure.
- *
- * This room: archives, between machines and containers.
- */
+/** The 512-byte blocks of a tar archive (POSIX ustar, with pax records for what does not fit). Pure. */
 import { ApiError } from '../../api/meta/api-error.ts';
 
 export const blockBytes = 512;

@@ -4,8 +4,6 @@
  *
  * Invariant: on a terminal no control character of an object's text reaches the screen unescaped. `out` and `err` of
  * the process escape everything; only `styled` lets escape sequences through.
- *
- * This room: what commands print, and in which form.
  */
 
 export interface Output {

@@ -3,8 +3,6 @@
  * `allocate` is called. Pure: clock and randomness are handed in, nothing is read or written.
  *
  * Invariant: what is offered of a node is never more than is free there, and no room is offered twice at a time.
- *
- * This room: which framework is offered which room, and for how long.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';

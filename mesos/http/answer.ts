@@ -1,8 +1,4 @@
-/**
- * Requests and answers of Mesos' API, apart from sockets: so that all of it can be tested without any.
- *
- * This room: Mesos' HTTP API, from the connection to the call.
- */
+/** Requests and answers of Mesos' API, apart from sockets: so that all of it can be tested without any. */
 
 export interface MesosRequest {
   method: string;

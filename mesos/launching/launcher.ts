@@ -3,8 +3,6 @@
  * there is room (docs/design/0014). Whoever loses the race hears that the task was dropped.
  *
  * Invariant: a task that was made is bound or told to be dropped, whatever fails or dies in between; never both.
- *
- * This room: from an accepted offer to tasks on its node.
  */
 import { whyBoundLater } from '../../api/kinds/reservations/late-binding.ts';
 import { Task } from '../../api/kinds/resources.ts';

@@ -1,8 +1,6 @@
 /**
  * What Mesos calls the leading master: makes the offers, takes the calls of schedulers, and tells them what becomes of their
  * tasks. One for each term of leadership. All it remembers is who listens; the rest is in the store.
- *
- * This room: what schedulers of Mesos say and hear, and what comes of it in the cluster.
  */
 import { randomUUID } from 'node:crypto';
 import type { Framework, Task } from '../../api/kinds/resources.ts';

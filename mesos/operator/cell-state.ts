@@ -1,8 +1,6 @@
 /**
  * What operators of Mesos, their dashboards and tools see: frameworks, agents, tasks and offers as they are now, from the
  * objects of this cluster. Both of Mesos' APIs for operators are told from it.
- *
- * This room: what Mesos tells operators, and what they can do.
  */
 import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts';

@@ -3,8 +3,6 @@
  * whom, so that it is offered, refused and used up as any other resource is. A persistent volume is one of its kind. Pure.
  *
  *   {cpu: 1000, '{"is":"cpu","reservations":[{"type":"DYNAMIC","role":"web"}]}': 500}
- *
- * This room: what is kept for roles on agents, and the volumes there.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import { amountsOf, scalarsOf } from '../../client/mesos/amounts.ts';

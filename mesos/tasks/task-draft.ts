@@ -1,8 +1,6 @@
 /**
  * Mesos' tasks as tasks of this cluster, bound to nobody yet: who calls creates and binds them. A group is one task with
  * a container for each. Pure.
- *
- * This room: what Mesos says of a task, in the words of this cluster and back.
  */
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { frameworkScheduler } from '../../api/kinds/names.ts';

@@ -3,8 +3,6 @@
  * groups are the runtime's; it makes them below a task's.
  *
  * `path` is absolute inside the hierarchy: `/gantry/<cluster>/<node>/<task uid>`.
- *
- * This room: the kernel's control groups, in both versions.
  */
 import type { GroupLimits } from '../task/limits.ts';
 

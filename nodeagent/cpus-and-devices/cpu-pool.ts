@@ -4,8 +4,6 @@
  *
  * Invariant: who has which core is in the records, on disk, before a container starts with it; nobody else is
  * put on it from then on, and whoever was there before is moved away.
- *
- * This room: cores and devices that tasks have to themselves.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';

@@ -1,8 +1,6 @@
 /**
  * The DNS server of a node: one UDP and one TCP socket on the node's address. Its tasks' resolv.conf names it; strangers
  * get no answer, or they could have theirs sent to somebody else.
- *
- * This room: names, as programs in tasks look them up.
  */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';

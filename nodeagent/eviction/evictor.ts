@@ -2,8 +2,6 @@
  * Looks every two seconds whether the node runs out of something, makes room on the disk, and ends tasks in the
  * order of `decideEviction` while that is not enough. Tasks that take more of the disk than they may go whenever
  * the disk was measured, however much is left.
- *
- * This room: when a node itself ends tasks.
  */
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';

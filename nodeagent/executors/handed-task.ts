@@ -1,8 +1,6 @@
 /**
  * A task that an executor runs: the agent starts none of its containers, and hands it to that program. What is known of
  * it here is on disk before anybody else hears of it.
- *
- * This room: executors, the programs of frameworks that run tasks themselves, and the API of Mesos' agents they speak.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';

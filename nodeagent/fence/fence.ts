@@ -6,8 +6,6 @@
  *
  * Invariants: a task is listed before any of its containers is made; a deadline that has passed is renewed only
  * after every claimed task was fenced, on disk, so that a late renewal revives nothing.
- *
- * This room: that a task runs at most once, even when nobody can reach its node.
  */
 import { readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';

@@ -1,9 +1,4 @@
-/**
- * Fetches files into a directory, one after the other: as they are, executable, or unpacked.
- *
- * This room: what runs in a task before its containers, to fetch what they need. It has the rights and the limits of the
- * task, and sees nothing of its node that the task does not.
- */
+/** Fetches files into a directory, one after the other: as they are, executable, or unpacked. */
 import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { download } from './download.ts';

@@ -3,8 +3,6 @@
  * them in the order of `startHooks`; each adds its part to the plan of the container.
  *
  * Invariant: a hook may be killed at any point and run again; what it made, the task runner or the driver removes.
- *
- * This room: the steps of the start of a container.
  */
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { messageOf } from '../../api/meta/api-error.ts';

@@ -7,8 +7,6 @@
  *   access/<hex>.json     who may use it (image-access.ts)
  *
  * Invariant: whoever sees a name finds its image complete. Images are never changed once there.
- *
- * This room: images on a node, from the pull to their removal.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';

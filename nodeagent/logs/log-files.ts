@@ -1,8 +1,6 @@
 /**
  * Where logs lie: `<log dir>/<task uid>/<container>/<start>.log`, rotated to `.log.1` (newest) … `.log.4`.
  * Paths are made from uids and validated names only.
- *
- * This room: what containers have written, and who reads it.
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';

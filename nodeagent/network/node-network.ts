@@ -1,8 +1,6 @@
 /**
  * The network of a node as its tasks see it: the names of services, answered by this agent's DNS, and their
  * addresses, translated by the kernel. What cannot be had here is said in the node's conditions, and tasks do without.
- *
- * This room: how tasks reach services and each other.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';

@@ -2,8 +2,6 @@
  * What of a node can be lent: for each task of the higher bands what it requests, less what it is expected to use, but
  * for those that may want all of it back at once.
  * Pure.
- *
- * This room: what is reserved and not used is lent, and returned when its owner wants it.
  */
 import {
   type Caution,

@@ -1,8 +1,4 @@
-/**
- * The probe workers of one task: one for every running container that has probes, and no other.
- *
- * This room: how a container is asked whether it is well.
- */
+/** The probe workers of one task: one for every running container that has probes, and no other. */
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';

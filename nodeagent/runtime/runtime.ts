@@ -4,8 +4,6 @@
  *
  * Invariant: a container outlives the agent, and its exit code can be read afterwards. Every verb but
  * `create` and `start` may be repeated. An id (cid) is never used twice.
- *
- * This room: how containers run: one interface, and a driver for each kind of engine.
  */
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';

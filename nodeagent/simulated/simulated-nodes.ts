@@ -1,7 +1,5 @@
 /**
  * Nodes that are only objects: `gantry up --sim 1000`. Who schedules, and who looks, has as many machines as they like.
- *
- * This room: nodes that only say that they run something.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { simulatedLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';

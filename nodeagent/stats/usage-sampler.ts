@@ -4,8 +4,6 @@
  * of five minutes.
  *
  *   counters → UsageWindow → /stats/summary, metrics, task status.usage, eviction
- *
- * This room: what tasks and the node use, measured and told.
  */
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';

@@ -7,8 +7,6 @@
  *
  * Everything that can be refused is refused in HTTP, before the upgrade. Invariant: never more streams
  * than the limits; when the agent ends, or a client goes away, nothing of its commands is left.
- *
- * This room: streams into a running container.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';

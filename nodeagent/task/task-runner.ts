@@ -2,8 +2,6 @@
  * The worker of one task: decides, acts, records, again, until nothing is left of it. One turn at a time.
  *
  *   observe running containers → decideTask(record, now) → act → save record → tell the reporter
- *
- * This room: the life of one task on its node.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

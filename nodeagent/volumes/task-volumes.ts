@@ -5,8 +5,6 @@
  * theirs (local-volumes.ts).
  *
  * Invariant: may be killed anywhere and run again; removing the task's directory removes all of it.
- *
- * This room: the files that containers find mounted.
  */
 
 import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';

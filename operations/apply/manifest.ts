@@ -1,8 +1,6 @@
 /**
  * Manifests: YAML or JSON text to objects that know where they were written, so that every later error,
  * also one the server finds, is told with file, line and column. Lists of all kinds are taken apart.
- *
- * This room: from the files of users to the objects that are written.
  */
 import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar } from 'yaml';
 import type { AnyObject } from '../../api/meta/object-meta.ts';

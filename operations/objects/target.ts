@@ -1,8 +1,6 @@
 /**
  * The objects a command line names: `jobs,tasks`, `job web api`, `job/web task/web-0-0`. What is parsed
  * here goes into request paths, so names are checked first.
- *
- * This room: which objects the words of a command line mean, now and in the past.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../cli/output/failure.ts';

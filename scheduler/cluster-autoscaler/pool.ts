@@ -1,8 +1,4 @@
-/**
- * Pools of machines as they are decided on: what their owner allows, and what there is.
- *
- * This room: how many machines a cell should have; decided here, fetched and returned by a controller.
- */
+/** Pools of machines as they are decided on: what their owner allows, and what there is. */
 import { durationMs } from '../../lib/duration.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';

@@ -6,8 +6,6 @@
  *
  * Ties: the higher total of rounded, weighted scores; then the tighter fit; then the order of nodes (node-order.ts), which
  * for the default scheduler is that of their names.
- *
- * This room: which node a task goes to, and whom it may displace; pure.
  */
 
 import type { SchedulingTask } from './cell/scheduling-task.ts';

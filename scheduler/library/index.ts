@@ -3,8 +3,6 @@
  *
  *   import { taskScheduler } from 'gantry/scheduler';
  *   const { assignments, unplaced } = taskScheduler({ fitness: { pack: ['cpu'] } }).scheduleOnce(tasks, offers);
- *
- * This room: the core behind an API of its own, without a cluster.
  */
 export type { Offer, PortRange, Quantities } from '../../client/framework/offer.ts';
 export type {

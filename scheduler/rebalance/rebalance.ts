@@ -4,8 +4,6 @@
  *
  * Invariants: a step for one objective undoes nothing of those before it in the order, so the steps come to an end, and
  * there is nothing left to do when all have been made. No task moves twice.
- *
- * This room: better places for tasks that run.
  */
 import { placeKeyOf } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';

@@ -1,8 +1,6 @@
 /**
  * The production scheduler (cluster state, queue, decider) on a clock of its own over a trace.
  * Pure: the same nodes and tasks give the same result and decision hash.
- *
- * This room: the scheduler on made-up time, and studies with it.
  */
 import { type CellObjects, objectsOf } from '../cell-objects.ts';
 import { Profile } from '../core/profile.ts';

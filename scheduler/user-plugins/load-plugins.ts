@@ -1,7 +1,5 @@
 /**
  * Reads a file of user plugins (TypeScript or JavaScript, what it imports included) and makes them the profile's.
- *
- * This room: plugins from outside this repository, kept in bounds.
  */
 import { readFile } from 'node:fs/promises';
 import { extname } from 'node:path';

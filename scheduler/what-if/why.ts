@@ -1,8 +1,6 @@
 /**
  * Why is a task pending, and what would change that? The production core decides on a fork of the cell; what
  * it refuses is explained, and every idea of what would help is tried before it is told. Pure.
- *
- * This room: answers that come of trying the scheduler on a changed copy of the cell.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Explanation } from '../core/explain.ts';

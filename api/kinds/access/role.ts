@@ -1,7 +1,5 @@
 /**
  * Role and ClusterRole (rbac.authorization.k8s.io/v1): what somebody may do, in one namespace or everywhere.
- *
- * This room: who may do what, and the namespaces that keep users apart.
  */
 import type { Static } from 'typebox';
 import { pathSegmentError } from '../../meta/names.ts';

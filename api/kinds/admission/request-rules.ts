@@ -1,8 +1,6 @@
 /**
  * Which requests something is asked about, before what they write is stored: rules, selectors and conditions, the same
  * for webhooks and for policies.
- *
- * This room: who else is asked before an object is stored: webhooks and policies.
  */
 import type { Static } from 'typebox';
 import { type Cause, causeIf, messageOf } from '../../meta/api-error.ts';

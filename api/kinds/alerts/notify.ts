@@ -1,8 +1,6 @@
 /**
  * `spec.notify`: who is told when an object is in trouble, and well again; and `status.notifications`: who was told what,
  * and how that ended.
- *
- * This room: the fields of alarms, which several kinds have.
  */
 import type { Static } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';

@@ -1,8 +1,6 @@
 /**
  * HorizontalPodAutoscaler in the words of autoscaling/v1, which has one for CPU alone: the same object as in
  * autoscaling/v2, whose other metrics stay as they are when it is written.
- *
- * This room: how much there may be of what, in a namespace and of a workload.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';

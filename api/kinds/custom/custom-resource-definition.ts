@@ -2,8 +2,6 @@
  * CustomResourceDefinition (apiextensions.k8s.io/v1): how users bring kinds of their own. Its schemas are
  * checked when it is written (custom-schema.ts, validation-rules.ts), so that a definition that is stored
  * can be served; custom-kind.ts makes kinds of it.
- *
- * This room: kinds that users define, with their schemas and the rules in CEL.
  */
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { defineKind, nameColumn } from '../define-kind.ts';

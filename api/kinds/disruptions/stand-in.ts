@@ -3,8 +3,6 @@
  * elsewhere. The API server marks it (verbs/eviction.ts), the job controller makes the stand-in and ends the task
  * (controllers/job/plan-service.ts). A move is given up when there is no stand-in in time; the task stays then.
  * Loads no schema.
- *
- * This room: tasks that end or move by choice, and how many may.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import { resolveCount } from '../../../lib/percent.ts';

@@ -1,8 +1,4 @@
-/**
- * GatewayClass (gateway.networking.k8s.io/v1): who serves the Gateways that name it.
- *
- * This room: the kinds of the Gateway API, by which users say what comes in from outside.
- */
+/** GatewayClass (gateway.networking.k8s.io/v1): who serves the Gateways that name it. */
 import type { Static } from 'typebox';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';

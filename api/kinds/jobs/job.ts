@@ -4,8 +4,6 @@
  *   Service: keep `replicas` tasks running; never ends.
  *   PerNode: keep one task on every node that fits, also on nodes that come later.
  *   Batch:   run indexes 0 … completions-1 to success; ends as Complete or Failed.
- *
- * This room: what makes tasks, and in which order jobs get their share of the cluster.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';

@@ -1,7 +1,5 @@
 /**
  * Node (core/v1): one machine of the cluster, as its agent reports it. Kubernetes' schema, the fields Gantry uses.
- *
- * This room: machines, as their agents report them.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';

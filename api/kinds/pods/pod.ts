@@ -1,8 +1,6 @@
 /**
  * Pod: a task, seen and written in the form of core/v1, so that what knows Kubernetes knows Gantry's tasks.
  * Nothing is stored as a Pod, and nothing but this door knows them (pod-view.ts).
- *
- * This room: tasks in the form of Kubernetes.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';

@@ -1,8 +1,6 @@
 /**
  * Probe: asks something as its clients would, at intervals, and keeps how often it was answered. Unlike the probes of containers,
  * it changes nothing: it tells people.
- *
- * This room: what is asked from outside, and how available that is.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

@@ -7,8 +7,6 @@
  * type, `[name]` a list whose items are told apart by their names, `A|B` one of these words. `!` is for what must be there, and
  * `=` gives what counts otherwise. `...` is a message whose fields stand among those around it, and `-` a field that is
  * passed over. `?` is for what Go writes as 0 or false where nothing was said: so it is read as nothing.
- *
- * This room: kinds told in tables of their fields, and how to read these.
  */
 
 export const scalarTypes = [

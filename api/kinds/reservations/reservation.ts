@@ -1,8 +1,6 @@
 /**
  * Reservation: room that is kept for tasks, now or at a time, as Borg's alloc sets and YARN's reservations do. Each of its
  * units is a task that runs nothing (`spec.reservation`), placed like others; tasks with its label are bound into units.
- *
- * This room: room that is kept, and who uses it.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

@@ -1,8 +1,6 @@
 /**
  * Where a task goes relative to nodes and to other tasks: `affinity` of the spec, in PodSpec's field names;
  * "pod" means task in them. Shared by Task and Job's template.
- *
- * This room: where tasks may lie, as their specs say it.
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

@@ -6,8 +6,6 @@
  *   type NodePort      besides, a port on every node;  LoadBalancer the same, and whoever balances may say where
  *   clusterIP None     headless: the name leads to the tasks themselves
  *   type ExternalName  an alias for a name elsewhere
- *
- * This room: names and addresses under which tasks are found.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { canonicalAddress } from '../../../lib/ip-address.ts';

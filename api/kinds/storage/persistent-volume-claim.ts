@@ -2,8 +2,6 @@
  * PersistentVolumeClaim (core/v1): a volume somebody wants, by a name that tasks can mount. It outlives them.
  *
  *   Pending ──▶ Bound ──▶ Lost (its volume is gone)
- *
- * This room: files that outlive tasks, or are given to them.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';

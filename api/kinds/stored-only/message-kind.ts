@@ -1,7 +1,5 @@
 /**
  * A kind that is stored and served for programs and manifests of Kubernetes, and whose fields are told in a table.
- *
- * This room: kinds that only their own clients act upon: ingress and storage drivers, device plugins, exporters.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import {

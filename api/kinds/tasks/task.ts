@@ -3,8 +3,6 @@
  *
  *   Pending ──▶ Running ──▶ Succeeded | Failed      (terminal; resources are free from here on)
  *      └───────────┴──▶ Unknown ──▶ any of the others (the node cannot be heard)
- *
- * This room: what runs, and the rules between a task's fields.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';

@@ -1,7 +1,5 @@
 /**
  * The template of pods, which all workloads of Kubernetes have, its defaults, and the rules of their selectors.
- *
- * This room: Kubernetes' own workloads, stored as they were written. Their controllers keep Jobs in step with them.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { TObject, TSchema } from 'typebox';

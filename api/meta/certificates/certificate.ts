@@ -1,8 +1,6 @@
 /**
  * Certificates: whom they are for, until when they are good, and how a process that runs takes over renewed ones. Files
  * are compared by what is in them, so it does not matter how they are replaced.
- *
- * This room: certificates, and by what machines and clusters know each other.
  */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';

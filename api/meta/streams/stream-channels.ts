@@ -2,8 +2,6 @@
  * The bytes of a stream to a running task (Kubernetes' `v5.channel.k8s.io`): binary WebSocket messages
  * whose first byte says the channel. CLI, API server and node agent all speak it; the API server passes
  * frames on unread. Pure.
- *
- * This room: how streams look on the wire, for both ends of them.
  */
 import { ApiError } from '../api-error.ts';
 

@@ -4,8 +4,6 @@
  *
  * The rows speak of kinds and verbs. For node agents they are only half of the answer: which *objects* a
  * node may touch is node-restriction.ts, asked again once the object is known.
- *
- * This room: who asks, what they may do, and what is written down of it.
  */
 
 import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';

@@ -1,8 +1,6 @@
 /**
  * Rules that need more than the object itself: who writes it, and what else exists. Runs after validation,
  * for every write of every kind.
- *
- * This room: rules for a write that need more than the object itself, and what they fill in.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';

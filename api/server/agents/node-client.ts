@@ -1,8 +1,6 @@
 /**
  * How the API server reaches node agents: requests that are answered with a stream of text, and streams both ways. main.ts makes it with
  * mutual TLS.
- *
- * This room: connections that the server opens itself: to agents of nodes, to ports of tasks, to servers that extend the API.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { WebSocket } from 'ws';

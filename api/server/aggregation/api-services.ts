@@ -1,8 +1,6 @@
 /**
  * Looks after APIServices: one for each version that this server serves itself, and whether the servers of the others
  * answer. What these serve becomes part of discovery, and stays there while they are away: requests say that they are.
- *
- * This room: other API servers behind this one.
  */
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';

@@ -3,8 +3,6 @@
  *
  *   merge → take out what the manager applied before and nobody owns now → what changed → whose was it → conflict,
  *   or it changes hands
- *
- * This room: server-side apply, and who owns which field.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { sameJson } from '../objects/object-bytes.ts';

@@ -1,8 +1,6 @@
 /**
  * `GET /backup` answers with all that the store holds, as one file; `POST /restore` puts such a file back, and with
  * `?dryRun=All` only says what that would change. Both are for those who may do everything.
- *
- * This room: backups of the store, made and put back while the cluster runs.
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';

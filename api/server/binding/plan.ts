@@ -6,8 +6,6 @@
  *   with evictions    the evicted tasks are told to end, and the task of the bind (AllOrNothing: those of all)
  *                     nominated for its node, at one revision; room is free only when the agents have said so
  *                     (guarantee R8), and then a plan without evictions binds
- *
- * This room: what schedulers submit, from the plan to the transactions of each node.
  */
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';

@@ -1,8 +1,6 @@
 /**
  * get and list of metrics.k8s.io/v1beta1: objects are selected like the nodes and tasks they are about, then
  * the agents concerned are asked. Who does not answer is left out: some numbers are better than none.
- *
- * This room: what is answered like objects, and stored nowhere.
  */
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';

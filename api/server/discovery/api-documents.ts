@@ -1,8 +1,6 @@
 /**
  * The documents the server gives about itself, as bytes: discovery and OpenAPI. Each is made when it is
  * first asked for and kept until the kind table changes.
- *
- * This room: what the server tells of its API: discovery, OpenAPI, version.
  */
 import { createHash } from 'node:crypto';
 import type { AnyKind } from '../../kinds/define-kind.ts';

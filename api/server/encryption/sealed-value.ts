@@ -1,8 +1,6 @@
 /**
  * Encrypted values of the store: `gantry:aes-256-gcm:<id of the key>:`, nonce, ciphertext, tag. Where the value lies goes in as additional
  * data, so it opens nowhere else.
- *
- * This room: Secrets are encrypted in the store, and nowhere above it (docs/design/0037).
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import { keyIdLength, sealAlgorithm, sealHead, sealHeadBytes } from '../../meta/sealing-key.ts';

@@ -1,8 +1,6 @@
 /**
  * The socket side: Node's HTTP server over TLS. It knows limits and bytes, nothing of the API: every request
  * goes to `handle`, every answer is written as it comes, as fast as the client reads.
- *
- * This room: requests and answers as they come and go over connections, whatever they are about.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';

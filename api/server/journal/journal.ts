@@ -1,8 +1,6 @@
 /**
  * The journal of the cluster: what happened, for weeks, in bundles beside the registry. Each API server writes down what was
  * written through it; what it has not stored yet when it dies is lost, a few seconds' worth.
- *
- * This room: what is remembered of the cluster's life, and who may read it.
  */
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';

@@ -1,8 +1,6 @@
 /**
  * One object at one revision, as the watch cache and the verbs hold it: the bytes of the wire, and what
  * selectors need, parsed the first time somebody asks. Immutable.
- *
- * This room: one object: its key, its bytes, its life, and what holds for objects of all kinds.
  */
 import type { AnyKind, View } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';

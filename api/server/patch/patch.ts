@@ -1,8 +1,6 @@
 /**
  * Patches: merge (RFC 7386), JSON patch (RFC 6902), and, for all but custom kinds, Kubernetes' strategic
  * merge. The result is an object like any other: it is decoded, defaulted and validated afterwards.
- *
- * This room: the patch types that say how an object changes.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';

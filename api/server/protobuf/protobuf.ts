@@ -1,8 +1,4 @@
-/**
- * The protobuf wire format, as little as is needed: length-delimited fields written, any message read.
- *
- * This room: bodies in Kubernetes' protobuf, read as JSON.
- */
+/** The protobuf wire format, as little as is needed: length-delimited fields written, any message read. */
 import { ApiError } from '../../meta/api-error.ts';
 
 /** Field number and content: text, bytes or an embedded message. */

@@ -1,7 +1,5 @@
 /** What every cluster has from its first moment: its namespaces, Borg's priority bands, a
  * class of volumes, one of ingresses and one of gateways, and roles for its users.
- *
- * This room: objects and kinds that the servers of a cluster look after by themselves.
  */
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';

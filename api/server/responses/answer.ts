@@ -1,8 +1,4 @@
-/**
- * Objects and lists as answers, in the form the client asked for. Plain JSON goes out as cached bytes.
- *
- * This room: the forms in which clients ask for objects.
- */
+/** Objects and lists as answers, in the form the client asked for. Plain JSON goes out as cached bytes. */
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { ListMeta } from '../../meta/object-meta.ts';

@@ -2,8 +2,6 @@
  * A kind's schema, ready for use: defaults, validation, unknown fields. Validation is ajv's, strict about
  * types (nothing is coerced, nothing removed), and compiled when the first object comes that is not plainly valid:
  * that takes tenths of a second for a large kind.
- *
- * This room: checking values against a JSON Schema, and filling in its defaults.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { Ajv, type ValidateFunction } from 'ajv';

@@ -1,8 +1,6 @@
 /**
  * Metrics that follow from objects: families of series, each read from one object after another. Names and labels are those of
  * kube-state-metrics where it has the same thing, so that published dashboards and alerts find what they ask for.
- *
- * This room: the state of the cluster as metrics.
  */
 import type { Condition } from '../../meta/conditions.ts';
 import type { OwnerReference } from '../../meta/object-meta.ts';

@@ -3,8 +3,6 @@
  *
  * Invariant: memory is bounded. A side that reads slowly stops the other's source; when one side is over,
  * so is the other, with the same word.
- *
- * This room: connections that stay open both ways, in the protocols that clients speak.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import { closeCode, type MessageStream } from './message-stream.ts';

@@ -4,8 +4,6 @@
  *
  * Invariant: each transaction still succeeds or fails by itself. When a batch fails, the members whose own
  * compares hold go again; when it is refused, each goes again alone; an unknown outcome is that of every member.
- *
- * This room: how transactions reach the store: alone, together, in turn, with an end.
  */
 import { hasReason, type Reason } from '../../meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';

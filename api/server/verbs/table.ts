@@ -1,8 +1,4 @@
-/**
- * Which function answers which verb on which subresource. One table for all kinds.
- *
- * This room: one function for each thing that can be done with an object.
- */
+/** Which function answers which verb on which subresource. One table for all kinds. */
 import { names } from '../../kinds/names.ts';
 import type { Verb } from '../access/authorize.ts';
 import { connecting, posting } from '../admission/reviews/parts.ts';

@@ -5,8 +5,6 @@
  * Invariant: the cache is the store's state at `revision`, which only grows. What is not newer than that is
  * dropped; when the watch breaks or the store's revision goes back, everything is listed again and all
  * watchers are sent away with 410. So it is after a restore, of which nobody sees the middle.
- *
- * This room: the state of the store in memory, and those who follow its changes.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Clock, Timer } from '../../../lib/clock.ts';

@@ -2,8 +2,6 @@
  * Objects over the store: every write is one transaction that compares what it was decided on. Reads begin
  * with the watch cache; a decision that fails on a cached object is taken again on the stored one, so a
  * cache that lags can cost a read but never a wrong answer.
- *
- * This room: how objects change, and what must stay true in the same transaction.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';

@@ -4,8 +4,6 @@
  *
  * Invariant: a node is in the cluster's record from before anything of it is made until all of it is removed, so that
  * either call can be repeated, and `down` leaves nothing.
- *
- * This room: machines of this machine.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

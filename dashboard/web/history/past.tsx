@@ -1,7 +1,5 @@
 /**
  * The last day of one thing: what it used and requested, and what happened to it, for the same part of time.
- *
- * This room: the past in the dashboard: charts, and what is marked on them.
  */
 import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';

@@ -1,8 +1,6 @@
 /**
  * A login with an OpenID Connect provider, as far as the browser has a part in it (dashboard/server/login-routes.ts). What it
  * keeps for it, the token that renews a login included, ends with the tab.
- *
- * This room: who looks at the dashboard of an API server.
  */
 import { answerTo } from '../answer.ts';
 import { currentKey, keepKey } from './key.ts';

@@ -1,8 +1,4 @@
-/**
- * All machines: how they are, and how much of them is in use.
- *
- * This room: machines in the dashboard.
- */
+/** All machines: how they are, and how much of them is in use. */
 import type { Node } from '../../../api/kinds/resources.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { addressOf } from '../address.ts';

@@ -1,7 +1,5 @@
 /**
  * Images out of archives: `docker save`'s, OCI archives, both compressed as well, and OCI layout directories.
- *
- * This room: images as files: built, read and written.
  */
 import { link, mkdir, readdir, readFile, stat, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';

@@ -4,8 +4,6 @@
  *
  * Invariant: nothing that does not hash to its digest is ever given out. A login is sent to the registry it is
  * for, and to the token service that registry names; never along a redirect to another host.
- *
- * This room: where images are fetched from, and with which logins.
  */
 import type { IncomingMessage } from 'node:http';
 import { isDigest } from '../../../api/kinds/tasks/image-digest.ts';

@@ -1,8 +1,6 @@
 /**
  * Where copies of logs are put, so that they outlast the node: files by name, in a directory that all nodes share or in a bucket of an
  * S3-compatible store. Whatever is read there may have been written by another node.
- *
- * This room: logs beside the node, how they get there and how they are read again.
  */
 /** Names are relative paths of checked parts. */
 export interface Archive {

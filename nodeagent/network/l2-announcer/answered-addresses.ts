@@ -6,8 +6,6 @@
  * Invariant: an address is had no longer than an agent lives that renews it. When this one ends or is frozen, the kernel takes
  * it away before another node is told to answer. A node that is cut off from the API server goes on, as nobody else may be told
  * either, but gives way to whoever answers beside it.
- *
- * This room: which machine of a link has the address of a service.
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {

@@ -1,8 +1,6 @@
 /**
  * What the node knows of network policies, with a copy on disk: an agent that starts cut off from the API server goes on with the last
  * that was heard. The addresses of the pods that rules name come with the endpoints of services (service-data.ts).
- *
- * This room: who may reach the tasks of a node that have an address of their own, and whom these may.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

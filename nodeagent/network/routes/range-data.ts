@@ -1,8 +1,6 @@
 /**
  * Where the tasks of each node have their addresses, as the controllers record it (api/kinds/nodes/node-ranges.ts), with a copy on
  * disk: a machine that boots while the API server is away has its part and its routes all the same.
- *
- * This room: the ways to tasks of other nodes, and out of the cluster.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

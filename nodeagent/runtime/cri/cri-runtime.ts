@@ -6,8 +6,6 @@
  *
  * Invariant: the directory of a container exists before anything else of it does, and goes last, so `list` never
  * misses one; what has no container, and no directory, has no sandbox.
- *
- * This room: containers of a container engine that speaks Kubernetes' CRI.
  */
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -7,8 +7,6 @@
  *
  * Invariant: the bundle directory exists before anything else of a container does, and goes last, so
  * `list` never misses one.
- *
- * This room: containers of conmon and runc.
  */
 import { randomUUID } from 'node:crypto';
 import { chmodSync, constants, mkdirSync, readFileSync, writeFileSync } from 'node:fs';

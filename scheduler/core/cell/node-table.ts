@@ -5,8 +5,6 @@
  * Invariants: a node keeps its slot for life; `used` is the sum of the footprints charged and not yet
  * discharged; free = allocatable − used. Tasks may be charged to a node that is not known yet (their
  * watch event came first) or not any more: the slot then exists without being `present`.
- *
- * This room: what the scheduler knows of nodes and of the tasks on them.
  */
 
 import { chooseDevices, type DeviceShares, gpuMilli, sharesOf } from '../../../api/kinds/tasks/devices.ts';

@@ -1,7 +1,5 @@
 /**
  * What the task requests must be free on the node: cpu, memory, ephemeral-storage, extended resources, pods.
- *
- * This room: one reason each for or against a node.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';

@@ -5,8 +5,6 @@
  *   tasks ──▶ scheduler ──refused──▶ policy ──wanted, leaving──▶ machines ──▶ scheduler
  *
  * Pure: the same trace, policy and seed give the same result.
- *
- * This room: policies for machines that come and go, on the same traces.
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';

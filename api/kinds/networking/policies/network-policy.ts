@@ -1,9 +1,4 @@
-/**
- * NetworkPolicy (networking.k8s.io/v1): who may talk to the pods it selects, and to whom they may.
- *
- * This room: what network policies say, and what follows for a connection. Agents make the kernel's rules of it, and `gantry why
- * connection` its answer.
- */
+/** NetworkPolicy (networking.k8s.io/v1): who may talk to the pods it selects, and to whom they may. */
 import type { Cause } from '../../../meta/api-error.ts';
 import { networkOf } from '../../../../lib/ip-address.ts';
 import { formatLabelSelector, type LabelSelector } from '../../../meta/label-selector.ts';

@@ -1,8 +1,4 @@
-/**
- * Users who come with a token of an OpenID Connect provider that the operator trusts.
- *
- * This room: issuers of tokens outside the cluster, and what their tokens say.
- */
+/** Users who come with a token of an OpenID Connect provider that the operator trusts. */
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { Clock } from '../../../../lib/clock.ts';

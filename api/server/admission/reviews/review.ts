@@ -1,8 +1,6 @@
 /**
  * Who else is asked about a request before it is stored: webhooks and policies that somebody has set up. Almost all
  * requests concern none, and go on as if there were no such thing.
- *
- * This room: others that are asked about a request, what they are told and what they may answer.
  */
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
 import { names } from '../../../kinds/names.ts';
