@@ -200,7 +200,8 @@ async function buildAll(digest) {
       jsxImportSource: 'preact',
       logLevel: 'warning',
     });
-    for (const page of ['index.html', 'shell.html']) copyFileSync(`dashboard/web/${page}`, `${draft}/web/${page}`);
+    for (const page of ['index.html', 'shell.html'])
+      copyFileSync(`dashboard/web/${page}`, `${draft}/web/${page}`);
     keepOldChunks(draft);
     writeFileSync(`${draft}/.built`, digest);
     replaceDirectory(draft, 'dist');

@@ -2,12 +2,13 @@
  * What a command is: a row of the command table (name, arguments, flags) and a function in a module that
  * is loaded only when the command runs.
  */
-import type { Clock } from '../lib/clock.ts';
+
 import type * as clusterCommands from '../cluster/commands.ts';
-import type { CommandFlag } from './command-flags.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { Output } from '../lib/terminal/output.ts';
-import type { GlobalOptions, Session } from './session.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
+import type { CommandFlag } from './command-flags.ts';
+import type { GlobalOptions, Session } from './session.ts';
 
 /** What a command sees of the world. */
 export interface CommandContext {

@@ -2,15 +2,15 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { Clock } from '../lib/clock.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
-import type { CommandContext, LocalCluster } from './command.ts';
 import { clusterNames } from '../cluster/local/local-cluster-name.ts';
-import { UsageError } from './output/failure.ts';
+import type { Clock } from '../lib/clock.ts';
 import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
-import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
+import type { CommandContext, LocalCluster } from './command.ts';
+import { UsageError } from './output/failure.ts';
+import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 
 export interface World {

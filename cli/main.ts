@@ -5,12 +5,12 @@
  */
 import { setMaxListeners } from 'node:events';
 import { systemClock } from '../lib/clock.ts';
+import { processOutput } from '../lib/terminal/output.ts';
+import { processTerminal } from '../lib/terminal/terminal.ts';
 import { commandTable } from './command-table.ts';
 import { openSession } from './context.ts';
 import { exitCodes } from './output/failure.ts';
-import { processOutput } from '../lib/terminal/output.ts';
 import { runProgram } from './program.ts';
-import { processTerminal } from '../lib/terminal/terminal.ts';
 
 const { stdin, stdout, stderr, env, argv } = process;
 

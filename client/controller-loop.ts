@@ -7,6 +7,7 @@
  */
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { askedPauseMs } from '../lib/loop.ts';
 import { fencedClient } from './client-interceptor.ts';
@@ -16,7 +17,6 @@ import {
   type Result,
   TerminalError,
 } from './controller.ts';
-import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { WorkQueue } from './work-queue.ts';
 
 /** Counters named after controller_runtime_*; `seconds` is the sum over all reconciles. */

@@ -17,10 +17,10 @@
  * what should be. It may be called at any time, any number of times, and be cut off between any two writes.
  */
 import type { Resource } from '../api/kinds/resources.ts';
+import { controllerOf, type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Backoff } from '../lib/loop.ts';
-import { controllerOf, type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Random } from '../lib/random.ts';
 import type { Client } from './client.ts';
 import type { EventRecorder } from './event-recorder.ts';

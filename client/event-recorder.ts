@@ -12,15 +12,15 @@ import { createHash } from 'node:crypto';
 import { defaultNamespace } from '../api/kinds/names.ts';
 import { Event } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
+import { type KubeObject, timestamp } from '../api/meta/object-meta.ts';
 import { type Clock, sleep, systemClock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import { type KubeObject, timestamp } from '../api/meta/object-meta.ts';
 import type { Random } from '../lib/random.ts';
-import type { Client, ObjectKey } from './client.ts';
 import { RecentMap } from '../lib/recent-map.ts';
-import { SimilarEvents } from './similar-events.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import { TokenBuckets } from '../lib/token-buckets.ts';
+import type { Client, ObjectKey } from './client.ts';
+import { SimilarEvents } from './similar-events.ts';
 import { WorkQueue } from './work-queue.ts';
 
 export interface Happening {

@@ -21,7 +21,9 @@ export async function evictTask(
 ): Promise<'ending' | 'leaving'> {
   const annotations = { [standInAnnotation]: standInFirst, [moveReasonAnnotation]: reason };
   const body = {
-    ...{ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name, namespace, annotations } },
+    apiVersion: 'policy/v1',
+    kind: 'Eviction',
+    metadata: { name, namespace, annotations },
     deleteOptions: { apiVersion: 'v1', kind: 'DeleteOptions', ...deleteOptions },
   };
   const path = objectPath(Task, { name, ...(namespace === undefined ? {} : { namespace }) }, 'eviction');

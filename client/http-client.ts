@@ -7,8 +7,8 @@
 import { apiVersionOf, defaultNamespace, names } from '../api/kinds/names.ts';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError, type Status } from '../api/meta/api-error.ts';
-import { systemClock } from '../lib/clock.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
+import { systemClock } from '../lib/clock.ts';
 import type { ClusterConfig } from './access/cluster-config.ts';
 import type {
   BindResult,

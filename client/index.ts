@@ -15,10 +15,7 @@ export {
   reasons,
   type Status,
 } from '../api/meta/api-error.ts';
-export { type Clock, sleep, systemClock, type Timer, VirtualClock } from '../lib/clock.ts';
 export { type Condition, conditionOf, isConditionTrue, withCondition } from '../api/meta/conditions.ts';
-export { type Logger, silentLogger } from '../lib/logger.ts';
-export { type Backoff, Loop } from '../lib/loop.ts';
 export {
   type AnyObject,
   controllerOf,
@@ -32,7 +29,11 @@ export {
   timestamp,
   type WatchEvent,
 } from '../api/meta/object-meta.ts';
+export { type Clock, sleep, systemClock, type Timer, VirtualClock } from '../lib/clock.ts';
+export { type Logger, silentLogger } from '../lib/logger.ts';
+export { type Backoff, Loop } from '../lib/loop.ts';
 export { type Random, seededRandom, systemRandom } from '../lib/random.ts';
+export { stderrLogger } from '../lib/stderr-logger.ts';
 export type { ClusterConfig } from './access/cluster-config.ts';
 export { inClusterConfig } from './access/in-cluster-config.ts';
 export { type Kubeconfig, loadClusterConfig, readKubeconfig, selectContext } from './access/kubeconfig.ts';
@@ -79,7 +80,6 @@ export type { Scope } from './reflector.ts';
 export { collectionPath, objectPath, withQuery } from './resource-path.ts';
 export { ControllerRuntime, type RuntimeOptions } from './runtime.ts';
 export type { PluginAmounts, PluginNode, PluginTask, SchedulerPlugin } from './scheduler-plugin.ts';
-export { stderrLogger } from '../lib/stderr-logger.ts';
 export { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
 export type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport/transport.ts';
 export { WorkQueue, type WorkQueueOptions } from './work-queue.ts';

@@ -11,14 +11,14 @@
  * and an addition, never an update. A handler that throws harms nobody else.
  */
 import type { Resource } from '../api/kinds/resources.ts';
+import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Random } from '../lib/random.ts';
+import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { Client } from './client.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from './object-cache.ts';
 import { type ObjectEvent, Reflector, type ReflectorState, type Scope } from './reflector.ts';
-import { stderrLogger } from '../lib/stderr-logger.ts';
 
 /** What happened to one object. Objects are shared: read them, never change them. */
 export type Change<T extends KubeObject> =

@@ -15,15 +15,15 @@
  */
 import { Lease } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
+import { microTimestamp } from '../api/meta/object-meta.ts';
 import { type Clock, systemClock, type Timer } from '../lib/clock.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { Loop } from '../lib/loop.ts';
-import { microTimestamp } from '../api/meta/object-meta.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
+import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { Client, ObjectKey } from './client.ts';
 import { fencedClient } from './client-interceptor.ts';
-import { LinkedAbort } from '../lib/linked-abort.ts';
-import { stderrLogger } from '../lib/stderr-logger.ts';
 
 export interface LeaderElectionOptions {
   client: Client;

@@ -13,15 +13,15 @@
 
 import type { Resource } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
+import type { KubeObject, WatchEvent } from '../api/meta/object-meta.ts';
 import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Backoff, backoffMs, Loop } from '../lib/loop.ts';
-import type { KubeObject, WatchEvent } from '../api/meta/object-meta.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
-import type { Client, ListParameters } from './client.ts';
-import { LinkedAbort } from '../lib/linked-abort.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import { Watchdog } from '../lib/watchdog.ts';
+import type { Client, ListParameters } from './client.ts';
 
 /** Which objects of the collection. */
 export type Scope = Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector'>;

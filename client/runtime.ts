@@ -10,10 +10,11 @@
 import { setMaxListeners } from 'node:events';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
+import type { KubeObject } from '../api/meta/object-meta.ts';
 import { type Clock, sleep, systemClock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { KubeObject } from '../api/meta/object-meta.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
+import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { Client } from './client.ts';
 import type { Caches, ControllerDefinition } from './controller.ts';
 import { ControllerLoop, type ControllerMetrics } from './controller-loop.ts';
@@ -21,7 +22,6 @@ import { EventRecorder } from './event-recorder.ts';
 import { Informer, type InformerOptions } from './informer.ts';
 import type { ObjectReader } from './object-cache.ts';
 import type { SharedInformers } from './shared-informers.ts';
-import { stderrLogger } from '../lib/stderr-logger.ts';
 import { WorkQueue } from './work-queue.ts';
 
 export interface RuntimeOptions {

@@ -9,8 +9,6 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readCertificate, renewalMs, validityOf } from '../api/meta/certificates/certificate.ts';
 import { isSignedBy } from '../api/meta/certificates/trust.ts';
-import { systemClock } from '../lib/clock.ts';
-import { hostAndPort, parseRanges } from '../lib/ip-address.ts';
 import {
   type CertificateRequest,
   createCertificateAuthority,
@@ -18,9 +16,14 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../api/server/access/pki.ts';
-import { defaultServiceCidr, kubernetesServiceHosts } from '../api/server/reconcilers/kubernetes-service-names.ts';
+import {
+  defaultServiceCidr,
+  kubernetesServiceHosts,
+} from '../api/server/reconcilers/kubernetes-service-names.ts';
 import { kubeconfigOf as kubeconfigFor, writeKubeconfig } from '../client/access/kubeconfig-file.ts';
 import { replaceFile } from '../client/access/shared-file.ts';
+import { systemClock } from '../lib/clock.ts';
+import { hostAndPort, parseRanges } from '../lib/ip-address.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';
 import {
   type ClusterHome,

@@ -4,11 +4,16 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { hasReason } from '../api/meta/api-error.ts';
-import { systemClock } from '../lib/clock.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import type { Client } from '../client/client.ts';
+import type { DashboardOptions } from '../dashboard/server/dashboard.ts';
+import { systemClock } from '../lib/clock.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { MesosOptions } from '../mesos/serve.ts';
+import { showControlPlane } from './control-plane-status.ts';
+import { renewAdmin as renewAdminIn } from './credentials/renew-admin.ts';
+import { ReservedPorts } from './host/ports.ts';
+import { homeOfFlags } from './install/machine-home.ts';
 import {
   type ChoiceEnvironment,
   type ClusterChoice,
@@ -16,31 +21,26 @@ import {
   clusterToStart,
 } from './local/chosen-cluster.ts';
 import { type ClusterHome, clusterHome } from './local/cluster-home.ts';
-import { showControlPlane } from './control-plane-status.ts';
-import { renewAdmin as renewAdminIn } from './credentials/renew-admin.ts';
-import type { DashboardOptions } from '../dashboard/server/dashboard.ts';
 import { down as downCluster } from './local/down.ts';
-import { ReservedPorts } from './host/ports.ts';
-import { homeOfFlags } from './install/machine-home.ts';
-import type { DirectoryFlags, DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
-import { PartFailure } from './readiness.ts';
 import { status as clusterStatus } from './local/status.ts';
 import { up as upCluster } from './local/up.ts';
+import type { DirectoryFlags, DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
+import { PartFailure } from './readiness.ts';
 
+export { drainTroubles, planLoss } from '../operations/plan/loss-plan.ts';
+export { plan } from '../operations/plan/manifest-plan.ts';
+export { planRebalance, rebalance } from '../operations/plan/rebalance.ts';
+export { simLive } from '../operations/simulate/live-trace.ts';
+export { simPolicies } from '../operations/simulate/policies.ts';
+export { replayRecording } from '../operations/simulate/replay.ts';
+export { sim } from '../operations/simulate/simulate.ts';
+export { whyQueued } from '../operations/why/queue-why.ts';
+export { why } from '../operations/why/what-if.ts';
 export { objectiveNames } from '../scheduler/rebalance/rebalance.ts';
 export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
-export { join as joinCluster, leave as leaveCluster, server } from './install/commands.ts';
 export { moveData } from './etcd/move.ts';
-export { simLive } from '../operations/simulate/live-trace.ts';
-export { drainTroubles, planLoss } from '../operations/plan/loss-plan.ts';
-export { plan } from '../operations/plan/manifest-plan.ts';
-export { simPolicies } from '../operations/simulate/policies.ts';
-export { whyQueued } from '../operations/why/queue-why.ts';
-export { planRebalance, rebalance } from '../operations/plan/rebalance.ts';
-export { replayRecording } from '../operations/simulate/replay.ts';
-export { sim } from '../operations/simulate/simulate.ts';
-export { why } from '../operations/why/what-if.ts';
+export { join as joinCluster, leave as leaveCluster, server } from './install/commands.ts';
 export { upgrade as upgradeCluster } from './upgrade/commands.ts';
 
 function homeOf(name: string): ClusterHome {

@@ -2,19 +2,20 @@
  * How the control plane of any cluster is doing, as the API tells it: each API server and etcd member, who leads, whose leases have run out, which builds
  * run, and what the API server warns of.
  */
-import { systemNamespace } from '../api/kinds/names.ts';
+
 import {
   type ControlPlaneReport,
   controlPlanePath,
   type MemberReport,
   recoveryAdvice,
 } from '../api/kinds/control-plane/control-plane.ts';
+import { systemNamespace } from '../api/kinds/names.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
 import { hasReason, messageOf } from '../api/meta/api-error.ts';
-import type { Clock } from '../lib/clock.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';
+import type { Clock } from '../lib/clock.ts';
 import { printColumns } from './columns.ts';
 import type { Output } from './options.ts';
 

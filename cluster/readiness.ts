@@ -4,12 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Job, Job as JobResource, type Node, Node as NodeResource } from '../api/kinds/resources.ts';
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
-import { type Clock, sleep } from '../lib/clock.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
-import type { ClusterRecord, SupervisedHome } from './local/cluster-home.ts';
+import { type Clock, sleep } from '../lib/clock.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
+import type { ClusterRecord, SupervisedHome } from './local/cluster-home.ts';
 import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
 
 /** Of the log of a part that failed. */

@@ -12,8 +12,6 @@ import { closeSync, openSync } from 'node:fs';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
-import { readJson, type SupervisedHome, writeJson } from './local/cluster-home.ts';
-import { boundLogs } from './local/component-logs.ts';
 import {
   identify,
   isAlive,
@@ -22,6 +20,8 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
+import { readJson, type SupervisedHome, writeJson } from './local/cluster-home.ts';
+import { boundLogs } from './local/component-logs.ts';
 import type { Part } from './local/parts.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {

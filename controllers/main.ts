@@ -3,16 +3,16 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { Command } from 'commander';
-import { durationError, durationMs } from '../lib/duration.ts';
 import { systemNamespace } from '../api/kinds/names.ts';
-import { addressRanges } from '../lib/address-guard.ts';
 import { ApiError } from '../api/meta/api-error.ts';
-import { processLogger } from '../lib/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
-import { runProcess, terminated } from '../lib/process-life.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
+import { addressRanges } from '../lib/address-guard.ts';
+import { durationError, durationMs } from '../lib/duration.ts';
+import { runProcess, terminated } from '../lib/process-life.ts';
+import { processLogger } from '../lib/process-logger.ts';
 import type { AuthorityFiles, Signing } from './certificate-signer/authority.ts';
 import { chosen } from './chosen.ts';
 import { poolOfFlag } from './load-balancer/address-pool.ts';
@@ -126,7 +126,12 @@ async function main(): Promise<void> {
     logger,
     onStarted: (signal) =>
       runControllers({
-        ...{ client: election.fence(client), shared, component, logger, signal, isChosen },
+        client: election.fence(client),
+        shared,
+        component,
+        logger,
+        signal,
+        isChosen,
         certificateAuthority: caFile === undefined ? config.ca : () => readFile(caFile, 'utf8'),
         signing,
         clusterRanges,

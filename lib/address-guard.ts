@@ -8,13 +8,26 @@ import { BlockList, isIP, type LookupFunction } from 'node:net';
 import { ApiError } from '../api/meta/api-error.ts';
 
 const refusedRanges = [
-  ...['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '240.0.0.0/4'],
-  ...['fe80::/10', 'ff00::/8'],
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '224.0.0.0/4',
+  '240.0.0.0/4',
+  'fe80::/10',
+  'ff00::/8',
   // These hold an IPv4 address, which routers on the way may take out; `::1` is among the first.
-  ...['::/96', '::ffff:0:0:0/96', '64:ff9b:1::/48', '2001::/32', '2002::/16'],
+  '::/96',
+  '::ffff:0:0:0/96',
+  '64:ff9b:1::/48',
+  '2001::/32',
+  '2002::/16',
   // Services of clouds that are not link-local: those of Alibaba, Azure, Oracle, Amazon and Google.
-  ...['100.100.100.200/32', '168.63.129.16/32', '192.0.0.192/32', 'fd00:c1::a9fe:a9fe/128'],
-  ...['fd00:ec2::/32', 'fd20:ce::254/128'],
+  '100.100.100.200/32',
+  '168.63.129.16/32',
+  '192.0.0.192/32',
+  'fd00:c1::a9fe:a9fe/128',
+  'fd00:ec2::/32',
+  'fd20:ce::254/128',
 ];
 
 export type Lookup = (host: string) => Promise<readonly LookupAddress[]>;

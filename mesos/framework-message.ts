@@ -6,7 +6,9 @@ import type { FrameworkInfo } from '../client/mesos/messages.ts';
 export function frameworkInfo({ metadata, spec }: Framework): FrameworkInfo {
   const { user = '', principal, hostname, webUrl } = spec;
   return {
-    ...{ user, name: metadata.name, id: { value: metadata.uid ?? '' } },
+    user,
+    name: metadata.name,
+    id: { value: metadata.uid ?? '' },
     failover_timeout: spec.failoverTimeoutSeconds,
     checkpoint: true,
     roles: spec.roles,

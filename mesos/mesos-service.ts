@@ -2,12 +2,13 @@
  * One of perhaps several masters: takes part in the election, and answers Mesos' API while it leads. The others show the way
  * to the one that does.
  */
-import type { Clock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
-import type { Random } from '../lib/random.ts';
+
 import type { Client } from '../client/client.ts';
 import { masterAddressAnnotation, masterLease } from '../client/framework/master-address.ts';
 import { LeaderElection } from '../client/leader-election.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Random } from '../lib/random.ts';
 import type { RoleAccess } from './http/acls.ts';
 import { addressInfo, hostAndPort } from './http/address.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from './http/answer.ts';

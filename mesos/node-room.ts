@@ -1,8 +1,8 @@
 /** What of a node can be offered: what the tasks on it leave. Pure. */
 
-import { requestedRoom } from '../api/kinds/scheduling/reclaimed-resources.ts';
 import { takenBesideUnit, takenBeyond, type UnitRoom } from '../api/kinds/reservations/reservation-units.ts';
 import type { Node, Task } from '../api/kinds/resources.ts';
+import { requestedRoom } from '../api/kinds/scheduling/reclaimed-resources.ts';
 import { allocatableOf } from '../api/kinds/tasks/devices.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { taskHostPorts, withoutAddress } from '../api/kinds/tasks/task-request.ts';

@@ -3,12 +3,12 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { ApiError } from '../api/meta/api-error.ts';
+import type { Client } from '../client/client.ts';
 import { systemClock } from '../lib/clock.ts';
 import { isLoopback } from '../lib/ip-address.ts';
 import type { Logger } from '../lib/logger.ts';
 import { systemRandom } from '../lib/random.ts';
 import { decodeText } from '../lib/text-encoding.ts';
-import type { Client } from '../client/client.ts';
 import { admission, operatorOnly, parseCredentials, parseListenAddress } from './http/access.ts';
 import { parseAcls } from './http/acls.ts';
 import { hostAndPort } from './http/address.ts';
@@ -81,7 +81,12 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
   const reachable = host === '0.0.0.0' || host === '::' ? hostname() : host;
   const address = { hostname: options.advertise ?? reachable, port: server.port };
   service = new MesosService({
-    ...{ client, logger, namespace, identity, address, ...(region === undefined ? {} : { region }) },
+    client,
+    logger,
+    namespace,
+    identity,
+    address,
+    ...(region === undefined ? {} : { region }),
     ...(mayUseRole ? { mayUseRole } : {}),
     operators,
     clock: systemClock,

@@ -1,12 +1,12 @@
 /** How the text of a flag is read. Each throws ApiError BadRequest, naming the flag. */
 
-import { durationError, durationMs } from '../lib/duration.ts';
 import type { Taint } from '../api/kinds/nodes/node.ts';
 import { rateProblem } from '../api/kinds/tasks/bandwidth.ts';
 import { ApiError } from '../api/meta/api-error.ts';
-import { canonicalAddress, familyOf, parseRanges, rangeText } from '../lib/ip-address.ts';
 import { dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
+import { durationError, durationMs } from '../lib/duration.ts';
+import { canonicalAddress, familyOf, parseRanges, rangeText } from '../lib/ip-address.ts';
 import { type ArchivePlace, archivePlace } from './logs/archive/open-archive.ts';
 import { otlpUrl } from './logs/archive/otlp-export.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';

@@ -5,14 +5,13 @@
 import { fileURLToPath } from 'node:url';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
-import { systemClock } from '../lib/clock.ts';
-import { processLogger } from '../lib/process-logger.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
+import { systemClock } from '../lib/clock.ts';
 import { runProcess, terminated } from '../lib/process-life.ts';
+import { processLogger } from '../lib/process-logger.ts';
 import { NodeAgent } from './agent.ts';
-import { allocatable } from './node/allocatable.ts';
 import { credentialLoops } from './credentials/credential-loops.ts';
 import { NodeShutdown } from './eviction/node-shutdown.ts';
 import { Executors } from './executors/executors.ts';
@@ -30,16 +29,21 @@ import { OtlpExport } from './logs/archive/otlp-export.ts';
 import type { KeptLogs } from './logs/kept-logs.ts';
 import { logRotation } from './logs/log-rotation.ts';
 import { logFormat } from './logs/log-source.ts';
-import { nodeInfo, pressure, pressureConditions } from './node/machine.ts';
 import { removeNodeNetwork } from './network/remove-network.ts';
-import { certificateCondition, refuseOthersCertificate, ServingCertificate } from './node/node-certificates.ts';
+import { allocatable } from './node/allocatable.ts';
+import { nodeInfo, pressure, pressureConditions } from './node/machine.ts';
+import {
+  certificateCondition,
+  refuseOthersCertificate,
+  ServingCertificate,
+} from './node/node-certificates.ts';
 import { NodeLease, takenError } from './node/node-lease.ts';
 import { type NodeResources, nodeResources, plainResources } from './node/node-resources.ts';
 import { type AgentContext, type NodeSetup, setUpNode } from './node/node-setup.ts';
 import { Registration } from './node/registration.ts';
+import { securityConditions } from './node/security-conditions.ts';
 import { ReleaseRequests } from './release-requests.ts';
 import type { Runtime } from './runtime/runtime.ts';
-import { securityConditions } from './node/security-conditions.ts';
 import { AgentServer } from './server.ts';
 import { StatsServer } from './stats/stats-server.ts';
 import { StreamServer } from './streams/stream-server.ts';
@@ -67,7 +71,11 @@ async function main(): Promise<void> {
   const place = { node, agent: `${address}:${port}` };
   const { answered } = network;
   const lease = new NodeLease({
-    ...{ client: leaseClient, ...place, leaseDurationSeconds, answered, logger },
+    client: leaseClient,
+    ...place,
+    leaseDurationSeconds,
+    answered,
+    logger,
     ...onRenewal,
   });
 
@@ -126,7 +134,12 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
     ? await nodeResources({
         ...context,
         bound: () => agent.bound(),
-        ...{ cgroups, runtime, capacity, evict, freeImageSpace, onChange },
+        cgroups,
+        runtime,
+        capacity,
+        evict,
+        freeImageSpace,
+        onChange,
       })
     : plainResources({ ...context, runtime });
   const executors = new Executors({
@@ -164,8 +177,12 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
     (destination) => keptLogs && new LogCopier({ ...copying, destination, keptLogs }).loop(),
   );
   const server = createServer(context, {
-    ...{ runtime, images, resources, executors },
-    ...{ keptLogs, archive },
+    runtime,
+    images,
+    resources,
+    executors,
+    keptLogs,
+    archive,
   });
   const renewals = await credentialLoops(context, { server, apiAccess: facts.apiAccess, clock: systemClock });
   const loops = [

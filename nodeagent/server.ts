@@ -18,9 +18,9 @@ import { Revocations, revokedMessage } from '../api/kinds/access/revocations.ts'
 import { isDigest } from '../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { ClientConnections, certificateOf } from '../api/meta/certificates/client-connections.ts';
-import type { Logger } from '../lib/logger.ts';
 import { refusalText } from '../api/meta/streams/stream-requests.ts';
 import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/transport/http-server.ts';
+import type { Logger } from '../lib/logger.ts';
 import { LogRequests, type LogRequestsOptions } from './logs/log-requests.ts';
 import { agentMetrics } from './stats/agent-metrics.ts';
 import type { StatsServer } from './stats/stats-server.ts';

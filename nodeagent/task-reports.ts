@@ -2,10 +2,10 @@
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
+import { type Clock, systemClock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
 import type { Executors } from './executors/executors.ts';
 import { reportHanded } from './executors/handed-report.ts';
 import type { NodeFacts } from './node/node-facts.ts';

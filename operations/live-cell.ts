@@ -16,8 +16,8 @@ import {
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
-import type { Output } from '../lib/terminal/output.ts';
 import type { Client } from '../client/client.ts';
+import type { Output } from '../lib/terminal/output.ts';
 import type { CellClaims } from '../scheduler/cell-objects.ts';
 import type { Profile } from '../scheduler/core/profile.ts';
 import {

@@ -83,7 +83,13 @@ export function objectsOf({
 }: CellObjects): KubeObject[] {
   const { classes, claims, volumes } = storage ?? { classes: [], claims: [], volumes: [] };
   return [
-    ...[...namespaces, ...nodes, ...classes, ...claims, ...volumes],
-    ...[...jobs, ...podBudgets, ...priorityClasses],
+    ...namespaces,
+    ...nodes,
+    ...classes,
+    ...claims,
+    ...volumes,
+    ...jobs,
+    ...podBudgets,
+    ...priorityClasses,
   ];
 }

@@ -12,6 +12,7 @@ import type { DeviceShares } from '../api/kinds/tasks/devices.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing, isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import type { Labels } from '../api/meta/label-selector.ts';
+import { type KeptRoom, KeptRooms } from './backfill/kept-rooms.ts';
 import { ClusterClaims } from './cluster-claims.ts';
 import { type Budget, Budgets } from './core/budgets.ts';
 import { hasCrashed, workOf } from './core/cell/crash-record.ts';
@@ -23,7 +24,6 @@ import { footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts
 import type { Snapshot } from './core/cell/snapshot.ts';
 import { Gangs } from './core/gangs.ts';
 import type { ClusterEvent } from './core/plugin.ts';
-import { type KeptRoom, KeptRooms } from './backfill/kept-rooms.ts';
 import {
   areAlike,
   assumedOn,

@@ -8,6 +8,10 @@
  * of a gang are decided together (gang-placement.ts, gang-room.ts).
  */
 import { timestamp } from '../api/meta/object-meta.ts';
+import { backfill } from './backfill/ending-room.ts';
+import { makeRoomForGang } from './backfill/gang-room.ts';
+import type { KeptRoom } from './backfill/kept-rooms.ts';
+import { MovingRoom } from './backfill/moving-room.ts';
 import type { Batch } from './batch.ts';
 import type { MovingTools } from './cell-trial.ts';
 import type { ClusterState } from './cluster-state.ts';
@@ -21,7 +25,6 @@ import { lentForm } from './core/lent-form.ts';
 import { type Preemption, PreemptionIndex } from './core/preemption-index.ts';
 import type { Profile } from './core/profile.ts';
 import type { Decision } from './core/schedule.ts';
-import { backfill } from './backfill/ending-room.ts';
 import {
   type GangDecision,
   type GangPlaces,
@@ -29,10 +32,7 @@ import {
   placeGang,
   type WaitingGang,
 } from './gang-placement.ts';
-import { makeRoomForGang } from './backfill/gang-room.ts';
-import type { KeptRoom } from './backfill/kept-rooms.ts';
 import { KnownRefusals } from './known-refusals.ts';
-import { MovingRoom } from './backfill/moving-room.ts';
 import type { QueuedTask, SchedulingQueue } from './queue.ts';
 
 interface Refusal {

@@ -8,14 +8,14 @@
  */
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
-import type { Clock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
 import { keyOf, splitKey } from '../api/meta/object-meta.ts';
-import type { Random } from '../lib/random.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import type { EventRecorder } from '../client/event-recorder.ts';
 import type { ObjectReader } from '../client/object-cache.ts';
 import { WorkQueue } from '../client/work-queue.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Random } from '../lib/random.ts';
 import type { Explanation } from './core/explain.ts';
 import { pendingOf, pendingPatch, sameReasons } from './pending-status.ts';
 

@@ -119,7 +119,12 @@ export function specVersionOf(task: Task): string {
 /** Whether the task takes what was counted, and is the same to others. Untold, as in plans, are its GPUs: those counted. */
 export function areAlike(counted: Footprint, told: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [
-    ...[requests, ports, claims, identity.key, devices ?? counted.devices, unitUse],
+    requests,
+    ports,
+    claims,
+    identity.key,
+    devices ?? counted.devices,
+    unitUse,
   ];
   return isDeepStrictEqual(compared(counted), compared(told));
 }

@@ -5,9 +5,9 @@
  */
 import { victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';
-import { type Clock, sleep } from '../lib/clock.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
 import type { Bind, BindResult, Client, Eviction, Plan } from '../client/client.ts';
+import { type Clock, sleep } from '../lib/clock.ts';
 import type { Displacement, Placed } from './batch.ts';
 import type { Resident } from './core/cell/residents.ts';
 

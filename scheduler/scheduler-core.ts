@@ -7,8 +7,8 @@
  */
 import { PriorityClass, Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../lib/clock.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { Batch } from './batch.ts';
 import { observe } from './cell-objects.ts';
 import { ClusterState } from './cluster-state.ts';

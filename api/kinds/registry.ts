@@ -8,53 +8,39 @@ import { mutatingWebhookConfigurationKind } from './admission/mutating-webhook-c
 import { validatingAdmissionPolicyKind } from './admission/validating-admission-policy.ts';
 import { validatingAdmissionPolicyBindingKind } from './admission/validating-admission-policy-binding.ts';
 import { validatingWebhookConfigurationKind } from './admission/validating-webhook-configuration.ts';
+import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
+import { nodePoolKind } from './autoscaling/node-pool.ts';
+import { olderAutoscalerKind } from './autoscaling/older-autoscaler.ts';
+import { signingRequestKind } from './certificates/signing-request.ts';
+import { leaseKind } from './control-plane/lease.ts';
 import { apiServiceKind } from './custom/api-service.ts';
 import { customResourceDefinitionKind } from './custom/custom-resource-definition.ts';
 import { type AnyKind, anyKind } from './define-kind.ts';
 import { podDisruptionBudgetKind } from './disruptions/pod-disruption-budget.ts';
-import { eventKind } from './history/event.ts';
-import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
-import {
-  deviceClassKind,
-  resourceClaimKind,
-  resourceClaimTemplateKind,
-  resourceSliceKind,
-} from './stored-only/devices.ts';
-import { ingressClassKind, ingressKind } from './networking/ingress.ts';
-import { ownedAddressKind, serviceRangeKind } from './networking/service-addresses.ts';
-import { signingRequestKind } from './certificates/signing-request.ts';
-import {
-  csiDriverKind,
-  csiNodeKind,
-  csiStorageCapacityKind,
-  volumeAttachmentKind,
-  volumeAttributesClassKind,
-} from './stored-only/storage.ts';
 import { tcpRouteKind, tlsRouteKind } from './gateways/connection-routes.ts';
 import { gatewayKind } from './gateways/gateway.ts';
 import { gatewayClassKind } from './gateways/gateway-class.ts';
 import { grpcRouteKind } from './gateways/grpc-route.ts';
 import { httpRouteKind } from './gateways/http-route.ts';
 import { referenceGrantKind } from './gateways/reference-grant.ts';
+import { eventKind } from './history/event.ts';
+import { newerEventKind } from './history/newer-event.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
-import { frameworkKind } from './mesos/framework.ts';
 import { jobKind } from './jobs/job.ts';
+import { workflowKind } from './jobs/workflow.ts';
+import { frameworkKind } from './mesos/framework.ts';
 import { offerKind } from './mesos/offer.ts';
+import { ingressClassKind, ingressKind } from './networking/ingress.ts';
+import { networkPolicyKind } from './networking/policies/network-policy.ts';
+import { ownedAddressKind, serviceRangeKind } from './networking/service-addresses.ts';
+import { nodeKind } from './nodes/node.ts';
+import { podKind } from './pods/pod.ts';
+import { probeKind } from './probes/probe.ts';
+import { limitRangeKind } from './quotas/limit-range.ts';
+import { resourceQuotaKind } from './quotas/resource-quota.ts';
+import { reservationKind } from './reservations/reservation.ts';
 import { priorityClassKind } from './scheduling/priority-class.ts';
 import { queueKind } from './scheduling/queue.ts';
-import { workflowKind } from './jobs/workflow.ts';
-import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
-import { limitRangeKind } from './quotas/limit-range.ts';
-import { olderAutoscalerKind } from './autoscaling/older-autoscaler.ts';
-import { resourceQuotaKind } from './quotas/resource-quota.ts';
-import { newerEventKind } from './history/newer-event.ts';
-import { leaseKind } from './control-plane/lease.ts';
-import { nodeKind } from './nodes/node.ts';
-import { nodePoolKind } from './autoscaling/node-pool.ts';
-import { podKind } from './pods/pod.ts';
-import { networkPolicyKind } from './networking/policies/network-policy.ts';
-import { probeKind } from './probes/probe.ts';
-import { reservationKind } from './reservations/reservation.ts';
 import { endpointSliceKind } from './services/endpoint-slice.ts';
 import { endpointsKind } from './services/endpoints.ts';
 import { serviceKind } from './services/service.ts';
@@ -63,6 +49,20 @@ import { persistentVolumeKind } from './storage/persistent-volume.ts';
 import { persistentVolumeClaimKind } from './storage/persistent-volume-claim.ts';
 import { secretKind } from './storage/secret.ts';
 import { storageClassKind } from './storage/storage-class.ts';
+import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
+import {
+  deviceClassKind,
+  resourceClaimKind,
+  resourceClaimTemplateKind,
+  resourceSliceKind,
+} from './stored-only/devices.ts';
+import {
+  csiDriverKind,
+  csiNodeKind,
+  csiStorageCapacityKind,
+  volumeAttachmentKind,
+  volumeAttributesClassKind,
+} from './stored-only/storage.ts';
 import { taskKind } from './tasks/task.ts';
 import { batchCronJobKind } from './workloads/batch-cron-job.ts';
 import { batchJobKind } from './workloads/batch-job.ts';

@@ -99,7 +99,9 @@ export const StorageClass = resource<import('./storage/storage-class.ts').Storag
 export type StorageClass = import('./storage/storage-class.ts').StorageClass;
 export const Lease = resource<import('./control-plane/lease.ts').Lease>(names.Lease);
 export type Lease = import('./control-plane/lease.ts').Lease;
-export const PriorityClass = resource<import('./scheduling/priority-class.ts').PriorityClass>(names.PriorityClass);
+export const PriorityClass = resource<import('./scheduling/priority-class.ts').PriorityClass>(
+  names.PriorityClass,
+);
 export type PriorityClass = import('./scheduling/priority-class.ts').PriorityClass;
 export const PodDisruptionBudget = resource<
   import('./disruptions/pod-disruption-budget.ts').PodDisruptionBudget
@@ -124,7 +126,8 @@ export type CustomResourceDefinition =
 export const HorizontalPodAutoscaler = resource<
   import('./autoscaling/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler
 >(names.HorizontalPodAutoscaler);
-export type HorizontalPodAutoscaler = import('./autoscaling/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler;
+export type HorizontalPodAutoscaler =
+  import('./autoscaling/horizontal-pod-autoscaler.ts').HorizontalPodAutoscaler;
 
 export const ResourceQuota = resource<import('./quotas/resource-quota.ts').ResourceQuota>(
   names.ResourceQuota,

@@ -6,8 +6,9 @@
  * is 100_000_000n. Fractions below a nano are rounded up, away from zero, as Kubernetes does.
  * Canonical form: no fraction, the largest suffix that keeps it whole, in the family the user wrote in.
  */
-import { ApiError } from './api-error.ts';
+
 import { Memo } from '../../lib/memo.ts';
+import { ApiError } from './api-error.ts';
 
 export const NANO = 1_000_000_000n;
 

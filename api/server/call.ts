@@ -1,10 +1,10 @@
 /** One request for objects on its way through the pipeline, and what the verbs need of the server. */
 
-import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { AddressRange } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { ApiError } from '../meta/api-error.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditNotes } from './access/audit.ts';
@@ -15,12 +15,12 @@ import type { ServiceAccountTokens } from './access/service-account-tokens.ts';
 import type { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import type { NodeSummaries } from './agents/node-summary.ts';
+import type { SecretKeys } from './encryption/secret-keys.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import type { ResourcePath } from './http/request-path.ts';
 import type { Metrics } from './metrics.ts';
 import type { KindTable, ServedKind } from './objects/kind-table.ts';
 import type { VersionConverter } from './objects/version-converter.ts';
-import type { SecretKeys } from './encryption/secret-keys.ts';
 import type { WriteStore } from './transactions/transaction-batcher.ts';
 import type { User } from './user.ts';
 import type { WatchCache } from './watch/watch-cache.ts';

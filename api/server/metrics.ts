@@ -60,19 +60,18 @@ const streamSubresources = new Set(['attach', 'exec', 'log', 'portforward', 'pro
 /** Others are told as none: clients can make up as many as they like. */
 const subresources = new Set([
   ...streamSubresources,
-  ...[
-    'binding',
-    'demand',
-    'ephemeralcontainers',
-    'eviction',
-    'imagepeers',
-    'messages',
-    'removal',
-    'resize',
-    'scale',
-    'status',
-    'token',
-  ],
+
+  'binding',
+  'demand',
+  'ephemeralcontainers',
+  'eviction',
+  'imagepeers',
+  'messages',
+  'removal',
+  'resize',
+  'scale',
+  'status',
+  'token',
 ]);
 
 export class Metrics {

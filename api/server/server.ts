@@ -6,13 +6,13 @@
  *   const { status, body } = await server.handle({ method: 'GET', url: '/apis/gantry.dev/v1/jobs', … });
  */
 
-import type { AnyKind } from '../kinds/define-kind.ts';
-import { serversHeader } from '../kinds/services/servers-header.ts';
-import type { Validity } from '../meta/certificates/certificate.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { parseRanges } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import type { AnyKind } from '../kinds/define-kind.ts';
+import { serversHeader } from '../kinds/services/servers-header.ts';
+import type { Validity } from '../meta/certificates/certificate.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditLog } from './access/audit.ts';
@@ -36,6 +36,9 @@ import { ApiServices } from './aggregation/api-services.ts';
 import type { Backend } from './call.ts';
 import { ApiDocuments } from './discovery/api-documents.ts';
 import { versionInfo } from './discovery/version.ts';
+import type { KeyRing } from './encryption/key-ring.ts';
+import { SealedStore } from './encryption/sealed-store.ts';
+import { SecretKeys } from './encryption/secret-keys.ts';
 import { handleRequest, type Pipeline } from './handle-request.ts';
 import { healthChecks } from './health.ts';
 import { type Listener, type ListenOptions, listen } from './http/listener.ts';
@@ -46,12 +49,6 @@ import { MeasurementKeeper } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
 import { KindTable } from './objects/kind-table.ts';
 import { VersionConverter } from './objects/version-converter.ts';
-import type { KeyRing } from './encryption/key-ring.ts';
-import { SealedStore } from './encryption/sealed-store.ts';
-import { SecretKeys } from './encryption/secret-keys.ts';
-import { Expiry } from './transactions/expiry.ts';
-import { KeyedLock } from './transactions/keyed-lock.ts';
-import { TransactionBatcher, type WriteStore } from './transactions/transaction-batcher.ts';
 import { createInitialObjects } from './reconcilers/bootstrap.ts';
 import { announceCertificates } from './reconcilers/certificate-events.ts';
 import { CustomKinds } from './reconcilers/custom-kinds.ts';
@@ -61,6 +58,9 @@ import { raiseLimitsOfLargeNamespaces } from './reconcilers/large-namespaces.ts'
 import { HistoryTrimmer } from './reconcilers/old-versions.ts';
 import { QuotaStatus } from './reconcilers/quota-status.ts';
 import { type SaveTokenKeys, TokenKeyExchange } from './reconcilers/token-keys.ts';
+import { Expiry } from './transactions/expiry.ts';
+import { KeyedLock } from './transactions/keyed-lock.ts';
+import { TransactionBatcher, type WriteStore } from './transactions/transaction-batcher.ts';
 import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
@@ -277,7 +277,14 @@ function createBackend(options: ApiServerOptions): Backend {
     storage,
     history,
     objects: new ObjectStore({
-      ...{ store: writes, cache, converter, allocations, expiry, journal, storage, history },
+      store: writes,
+      cache,
+      converter,
+      allocations,
+      expiry,
+      journal,
+      storage,
+      history,
       lock: new KeyedLock(clock),
     }),
     kinds,

@@ -8,9 +8,9 @@
 import { type CallOptions, status as grpcStatus, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { noop } from 'cockatiel';
 import { Etcd3, type IOptions } from 'etcd3';
-import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { ApiError } from '../meta/api-error.ts';
 import { Pulse } from '../meta/streams/pulse.ts';
 import { type CallRecord, etcdError, isConnectionTrouble } from './etcd-errors.ts';
 import { storeClosed } from './store-errors.ts';

@@ -1,7 +1,7 @@
 /** Keeping leases alive: one gRPC stream for all of them, opened when it is needed and again when it broke. */
 import type { Etcd3, IDuplexStream, ILeaseKeepAliveRequest, ILeaseKeepAliveResponse } from 'etcd3';
-import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { ApiError } from '../meta/api-error.ts';
 import type { EtcdEndpoints } from './etcd-endpoints.ts';
 import { storeClosed } from './store-errors.ts';
 

@@ -8,11 +8,11 @@
 
 import { type CallOptions, setLogger } from '@grpc/grpc-js';
 import type { Etcd3, IRangeRequest, IRangeResponse, IRequestOp, IWatchRequest, IWatchResponse } from 'etcd3';
-import { ApiError, hasReason } from '../meta/api-error.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import { ApiError, hasReason } from '../meta/api-error.ts';
 import { KeySpace } from './etcd-codec.ts';
 import { diskShortage } from './etcd-disk.ts';
 import { EtcdEndpoints, type EtcdTls } from './etcd-endpoints.ts';

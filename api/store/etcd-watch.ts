@@ -10,10 +10,10 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Etcd3, IDuplexStream, IWatchRequest, IWatchResponse } from 'etcd3';
-import { ApiError, asApiError } from '../meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { ApiError, asApiError } from '../meta/api-error.ts';
 import type { KeySpace } from './etcd-codec.ts';
 import type { EtcdEndpoints } from './etcd-endpoints.ts';
 import type { Revision, StoreEvent, Watch, WatchHandler } from './store.ts';

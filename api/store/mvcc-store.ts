@@ -6,10 +6,11 @@
  * leases and watchers see it -> the caller is answered. Invariant: nothing is seen by anyone before the
  * log has it, and revisions are published in order without gaps.
  */
-import { asApiError } from '../meta/api-error.ts';
+
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
+import { asApiError } from '../meta/api-error.ts';
 import { CommitBatch, type PublishedState } from './commit-batch.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { KeyIndex, type Version } from './key-index.ts';

@@ -7,9 +7,9 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import { ApiError } from '../meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { ApiError } from '../meta/api-error.ts';
 import type { EtcdEndpoints, EtcdTls } from './etcd-endpoints.ts';
 import type { EtcdOptions } from './etcd-store.ts';
 import { defaultCompactEverySeconds } from './periodic-compaction.ts';

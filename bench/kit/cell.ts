@@ -8,15 +8,20 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Node, type Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client, Draft, ObjectKey } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { ensureCertificates, kubeconfigOf } from '../../cluster/certificates.ts';
-import { type ClusterHome, type ClusterRecord, clusterHome, createHome } from '../../cluster/local/cluster-home.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  clusterHome,
+  createHome,
+} from '../../cluster/local/cluster-home.ts';
 import { type Part, partsOf } from '../../cluster/local/parts.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { cpuSeconds, residentBytes } from './process-usage.ts';
 

@@ -5,11 +5,11 @@
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import type { Offer, TaskInfo } from '../../client/mesos/messages.ts';
 import { collectionPath, withQuery } from '../../client/resource-path.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { linesArrived } from './bound-tasks.ts';
 import { Cell, createNodes, parallel } from './cell.ts';

@@ -84,7 +84,9 @@ export class MesosScheduler {
   async #call(type: string, part: object): Promise<void> {
     const body = JSON.stringify({ framework_id: { value: this.#id }, type, [type.toLowerCase()]: part });
     const response = await fetch(this.#url, {
-      ...{ method: 'POST', body, signal: this.#abort.signal },
+      method: 'POST',
+      body,
+      signal: this.#abort.signal,
       headers: { ...headers, 'mesos-stream-id': this.#streamId },
     });
     const text = await response.text();

@@ -1,8 +1,6 @@
 /** Weeks of a cluster's journal, written in a minute by the code that writes it, and what the past takes in the store. */
 import { names } from '../../api/kinds/names.ts';
 import { builtinKinds } from '../../api/kinds/registry.ts';
-import { systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { boundJournal, Journal } from '../../api/server/journal/journal.ts';
 import type { Write } from '../../api/server/journal/journal-entries.ts';
@@ -12,6 +10,8 @@ import { journalPrefix, versionPrefix } from '../../api/server/objects/keys.ts';
 import { Expiry } from '../../api/server/transactions/expiry.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import type { Store } from '../../api/store/store.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 
 export interface PastDays {
   days: number;
@@ -30,7 +30,10 @@ export async function fillJournal(storeUrl: string, { days, jobs, endsPerDay }: 
     let nowMs = untilMs - days * dayMs;
     const clock = { ...systemClock, now: () => nowMs };
     const journal = new Journal({
-      ...{ store, writes: store, clock, logger: silentLogger },
+      store,
+      writes: store,
+      clock,
+      logger: silentLogger,
       expiry: new Expiry(store, systemClock),
     });
     for (let ended = 0; nowMs < untilMs; ended++) {
@@ -48,10 +51,12 @@ const kind = builtinKinds.find(({ group, kind }) => group === names.Task.group &
 function endOfTask(serial: number, job: number, nowMs: number): Write {
   const name = `web-${job}-${serial}`;
   const task = {
-    ...{ apiVersion: 'gantry.dev/v1', kind: names.Task.kind },
+    apiVersion: 'gantry.dev/v1',
+    kind: names.Task.kind,
     metadata: { namespace: 'default', name, uid: crypto.randomUUID() },
     spec: {
-      ...{ job: `web-${job}`, nodeName: `sim-${serial % 1000}` },
+      job: `web-${job}`,
+      nodeName: `sim-${serial % 1000}`,
       containers: [{ name: 'main', resources: { requests: { cpu: '100m', memory: '128Mi' } } }],
     },
     status: { phase: 'Running', startTime: timestamp(nowMs - dayMs) },

@@ -4,11 +4,11 @@
  * Tells its parent every few milliseconds what it has heard.
  */
 import { connect, type TLSSocket } from 'node:tls';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 
 export interface Heard {
   /** Events of all watchers together, since they opened. */

@@ -13,9 +13,9 @@ import {
   Service,
   Task,
 } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { HttpClient } from '../../client/http-client.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { parallel } from '../kit/cell.ts';
 import { onLocalCluster } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';

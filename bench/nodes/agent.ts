@@ -5,9 +5,9 @@
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { terminate } from '../../cluster/host/process-identity.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
 import { residentBytes } from '../kit/process-usage.ts';
 import type { Table } from '../kit/table.ts';

@@ -6,9 +6,9 @@
  */
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
+import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
-import { formatBytes, formatMilliCpu, milliCpu } from '../../api/meta/quantity.ts';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
 import { Lender } from '../../nodeagent/overcommit/lender.ts';
@@ -253,7 +253,11 @@ class LendingCell {
 
   #lenderOf(at: number): Lender {
     const usageOf = (tasks: readonly Running[]): GroupUsage => ({
-      ...{ throttledPeriods: 0, memoryBytes: 0, rssBytes: 0, pids: 1, oomKills: 0 },
+      throttledPeriods: 0,
+      memoryBytes: 0,
+      rssBytes: 0,
+      pids: 1,
+      oomKills: 0,
       workingSetBytes: tasks.reduce((sum, one) => sum + one.memoryBytes * one.use, 0),
       cpuNanos: 1 + tasks.reduce((sum, one) => sum + one.done, 0),
     });

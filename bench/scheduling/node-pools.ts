@@ -1,11 +1,11 @@
 /** What a look at the pools of machines takes: a hundred of them, a thousand nodes that are full, ten thousand tasks that wait. */
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { Profile } from '../../scheduler/core/profile.ts';
 import { CellFork } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
 import { poolOf } from '../../scheduler/cluster-autoscaler/pool.ts';
 import { PoolScaler } from '../../scheduler/cluster-autoscaler/pool-scaler.ts';
+import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
+import { Profile } from '../../scheduler/core/profile.ts';
 import { taskOf } from '../../test/scheduler/cell.ts';
 import type { Table } from '../kit/table.ts';
 

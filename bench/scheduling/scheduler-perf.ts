@@ -6,9 +6,9 @@
  */
 import { parseArgs } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { Cell, createNodes, createSurely, parallel, type StoreName } from '../kit/cell.ts';
 import type { Table } from '../kit/table.ts';
 

@@ -3,8 +3,8 @@
  * on the embedded store and on etcd, through TLS.
  */
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import { objectPath } from '../../client/resource-path.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import {
   boundRate,
   type CpuPerTask,

@@ -8,8 +8,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { HttpClient } from '../../client/http-client.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
 import { cpuSeconds, exactCpuSeconds } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
@@ -88,15 +88,22 @@ async function measure(
           0.5,
         );
       rows.push([
-        ...[name, median('ms') / 1000, median('bytes') / 1024],
+        name,
+        median('ms') / 1000,
+        median('bytes') / 1024,
         ...[cost.server, cost.apiServer, cost.server + cost.apiServer, cost.browser].map(percentOf),
       ]);
     }
     return {
       title: `The dashboard at ${nodes} nodes and ${jobs * tasksPerJob} tasks`,
       columns: [
-        ...['page', `s until it is filled, p50 of ${loads}`, 'KiB sent for it'],
-        ...['% of a core for a viewer: dashboard', 'API server', 'both', 'browser'],
+        'page',
+        `s until it is filled, p50 of ${loads}`,
+        'KiB sent for it',
+        '% of a core for a viewer: dashboard',
+        'API server',
+        'both',
+        'browser',
       ],
       rows,
       notes: [

@@ -4,11 +4,11 @@
  */
 import { names } from '../../api/kinds/names.ts';
 import { Deployment, Job, resource } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { collectionPath } from '../../client/resource-path.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { boundRate, containers, inFlight, metered, taskCount, warmRounds } from '../kit/bound-tasks.ts';
 import { Cell, createNodes } from '../kit/cell.ts';
 import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from '../kit/kubernetes-programs.ts';

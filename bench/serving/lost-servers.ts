@@ -3,10 +3,10 @@
  * over the servers. Each fault lasts ten seconds. As root, as it needs networks that can be unplugged.
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { Reflector } from '../../client/reflector.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import type { Table } from '../kit/table.ts';
 import { type Fault, ThreeServers } from '../kit/three-servers.ts';
 

@@ -1,8 +1,9 @@
 /** `gantry api-resources` and `api-versions`: what the server serves. */
-import type { CommandFunction } from '../command.ts';
-import type { ApiResource } from '../../operations/objects/discovery.ts';
-import { UsageError } from '../output/failure.ts';
+
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { ApiResource } from '../../operations/objects/discovery.ts';
+import type { CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
 
 export interface ApiResourcesOptions {
   output?: string;

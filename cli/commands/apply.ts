@@ -2,18 +2,28 @@
 import { Job } from '../../api/kinds/resources.ts';
 import { asApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
-import { followJob } from '../jobs/follow-job.ts';
-import { type Applied, type ApplySettings, applyManager, applyTogether } from '../../operations/apply/apply-objects.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
+import {
+  type Applied,
+  type ApplySettings,
+  applyManager,
+  applyTogether,
+} from '../../operations/apply/apply-objects.ts';
 import { untilServed } from '../../operations/apply/defined-kinds.ts';
-import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../../operations/apply/dry-run.ts';
+import {
+  dryRunSuffix,
+  parseDryRun,
+  type WriteOptions,
+  writeParameters,
+} from '../../operations/apply/dry-run.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import { reportedInWaves } from '../../operations/apply/waves.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { parseTimeout } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { followJob } from '../jobs/follow-job.ts';
 import { eachReported, severalReported, UsageError, type Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 

@@ -10,10 +10,10 @@ import { messageOf } from '../../api/meta/api-error.ts';
 import { readBackup } from '../../api/meta/backup-file.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { sealingKeyOf } from '../../api/meta/sealing-key.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
 import { age } from '../../lib/terminal/age.ts';
-import { UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
 
 export interface BackupOptions {
   keep?: string;

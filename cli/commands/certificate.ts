@@ -3,8 +3,8 @@ import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts'
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/options.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
 import { untilInterrupted } from './local-cluster.ts';
 

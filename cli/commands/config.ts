@@ -2,8 +2,8 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig, unknownContext } from '../../client/access/kubeconfig.ts';
-import type { CommandFunction } from '../command.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandFunction } from '../command.ts';
 
 export const currentContext: CommandFunction<object> = async ({ io, kubeconfigFiles }) => {
   const name = (await readKubeconfig(kubeconfigFiles))['current-context'];

@@ -1,7 +1,8 @@
 /** `gantry dashboard`: the cluster in a browser. Handed on to the code that serves it. */
+
+import { viewerIn } from '../../dashboard/server/viewer.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { viewerIn } from '../../dashboard/server/viewer.ts';
 
 export interface DashboardFlags {
   port: string;

@@ -4,7 +4,8 @@ import { CronJob, Job, Workflow } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { DeleteParameters } from '../../client/client.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
+import { withProgress } from '../../lib/terminal/progress.ts';
 import { dryRunSuffix, parseDryRun } from '../../operations/apply/dry-run.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
@@ -13,10 +14,9 @@ import { type Located, selectedObjects } from '../../operations/objects/object-s
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
-import { parseTimeout } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { severalReported, UsageError, type Words } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
-import { withProgress } from '../../lib/terminal/progress.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
 export interface DeleteOptions extends FileOptions {

@@ -16,6 +16,9 @@ import {
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { fetchObjects } from '../../operations/objects/object-source.ts';
+import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandFunction } from '../command.ts';
 import { eventEntries } from '../describe/conditions.ts';
 import { describeCronJob } from '../describe/cron-job.ts';
@@ -28,10 +31,7 @@ import { type Entry, formatOutline } from '../describe/outline.ts';
 import { describeProbe } from '../describe/probe.ts';
 import { describeService } from '../describe/service.ts';
 import { describeTask } from '../describe/task.ts';
-import { fetchObjects } from '../../operations/objects/object-source.ts';
-import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
-import { printable } from '../../lib/terminal/output.ts';
 import type { Session } from '../session.ts';
 
 export interface DescribeOptions {

@@ -2,7 +2,8 @@
 import { Namespace } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import { lineDiff } from '../../lib/terminal/line-diff.ts';
+import { printable } from '../../lib/terminal/output.ts';
 import { applyManager, applyTogether } from '../../operations/apply/apply-objects.ts';
 import { writeParameters } from '../../operations/apply/dry-run.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
@@ -12,12 +13,11 @@ import { type Change, changeLine, changesBetween } from '../../operations/object
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
-import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
-import { lineDiff } from '../../lib/terminal/line-diff.ts';
-import { printable } from '../../lib/terminal/output.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { journalOf } from '../history/journal.ts';
 import { parseMoment } from '../history/moment.ts';
 import { pastRevision } from '../history/past-revision.ts';
+import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
 export interface DiffOptions extends FileOptions {

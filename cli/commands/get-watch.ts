@@ -4,11 +4,11 @@
  */
 import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { sleep } from '../../lib/clock.ts';
+import { TableWriter } from '../../lib/terminal/table.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, printObjects } from '../output/output-format.ts';
-import { TableWriter } from '../../lib/terminal/table.ts';
 import {
   fetchTable,
   type Query,

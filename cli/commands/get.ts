@@ -1,15 +1,15 @@
 /** `gantry get`: objects as a table or in another form, once or, with -w, as they change. */
 import { names } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import { TableWriter } from '../../lib/terminal/table.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownType } from '../../operations/objects/resource-names.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { sortRows } from '../output/row-order.ts';
-import { TableWriter } from '../../lib/terminal/table.ts';
 import { fetchTable, type Query, type Table } from '../output/table-source.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 import type { Session } from '../session.ts';

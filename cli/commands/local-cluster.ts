@@ -1,8 +1,9 @@
 /** `gantry up`, `down` and `status`: handed on to the code that runs local clusters. */
-import type { DownOptions, UpOptions } from '../../cluster/options.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+
 import { clusterNameWords, defaultClusterName } from '../../cluster/local/local-cluster-name.ts';
+import type { DownOptions, UpOptions } from '../../cluster/options.ts';
 import { readManifests } from '../../operations/apply/manifest-files.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
 
 export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _args, options) => {

@@ -3,9 +3,10 @@
  * manifest (-f), or of what runs if nodes were drained or lost; which moves would gain something; and which jobs should
  * request more or less. Changes nothing.
  */
-import type { CommandFunction } from '../command.ts';
+
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import type { CommandFunction } from '../command.ts';
 import { movesWanted, type RebalanceFlags } from '../nodes/rebalance.ts';
 import { UsageError } from '../output/failure.ts';
 

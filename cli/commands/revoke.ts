@@ -15,15 +15,15 @@ import {
   readCertificate,
   validityOf,
 } from '../../api/meta/certificates/certificate.ts';
-import { sleep } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
 import { material } from '../../client/access/kubeconfig-user.ts';
 import type { Client } from '../../client/client.ts';
+import { sleep } from '../../lib/clock.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 
 export interface RevokeOptions {
   user?: string[];

@@ -1,10 +1,10 @@
 /** `gantry key …`: the keys that the cluster's Secrets are encrypted with. Only `key save` shows any, and only to a file. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
-import type { CommandFunction } from '../command.ts';
 import { age } from '../../lib/terminal/age.ts';
-import { UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
 
 const path = '/secret-keys';
 
@@ -22,8 +22,11 @@ export const listKeys: CommandFunction = async (context) => {
   const { keys, plain, unreadable, problem } = (await client.raw(path)) as KeysAnswer;
   const nowMs = context.clock.now();
   const rows = keys.map(({ id, made, secrets, versions }, at) => [
-    ...[id, age(made, nowMs), at === 0 ? 'encrypts' : 'reads'],
-    ...[String(secrets), String(versions)],
+    id,
+    age(made, nowMs),
+    at === 0 ? 'encrypts' : 'reads',
+    String(secrets),
+    String(versions),
   ]);
   context.io.out(formatTable([['ID', 'AGE', 'USE', 'SECRETS', 'PAST VERSIONS'], ...rows]));
   if (problem) context.io.out(`\n${problem}\n`);

@@ -3,14 +3,14 @@ import { names } from '../../api/kinds/names.ts';
 import { Event } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { ObjectMeta } from '../../api/meta/object-meta.ts';
-import type { CommandFunction } from '../command.ts';
+import { age } from '../../lib/terminal/age.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable, header } from '../../lib/terminal/table.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import { namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { age } from '../../lib/terminal/age.ts';
+import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
-import { printable } from '../../lib/terminal/output.ts';
-import { formatTable, header } from '../../lib/terminal/table.ts';
 import { fetchTable, type Query, type TableRow } from '../output/table-source.ts';
 import type { Session } from '../session.ts';
 

@@ -21,7 +21,8 @@ export const version: CommandFunction<VersionOptions> = async ({ io, session }, 
     versions.serverVersion = (await client.raw('/version')) as ServerVersion;
   }
   if (options.output === 'json') io.out(`${JSON.stringify(versions, null, 2)}\n`);
-  else if (options.output === 'yaml') io.out((await import('../../operations/apply/yaml-text.ts')).toYaml(versions));
+  else if (options.output === 'yaml')
+    io.out((await import('../../operations/apply/yaml-text.ts')).toYaml(versions));
   else if (options.output !== undefined) throw new UsageError('-o: want json or yaml');
   else {
     io.out(`Client: ${clientVersion}\n`);

@@ -1,12 +1,12 @@
 /** `gantry wait`: until a condition holds of every named or selected object. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import { parseWaitConditions, type WaitCondition } from '../../operations/objects/wait-condition.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

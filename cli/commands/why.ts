@@ -1,17 +1,17 @@
 /** `gantry why`: why a task is pending, a job waits in its queue or has the size it has, a node pool its machines, or a task does not reach another, and what would change that. Handed on to the code that can run the scheduler. */
 import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { whyConnection } from '../../operations/why/connection-why.ts';
+import { whyPool } from '../../operations/why/pool-why.ts';
+import { whyReservation } from '../../operations/why/reservation-why.ts';
 import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
-import { whyPool } from '../../operations/why/pool-why.ts';
-import { whyReservation } from '../../operations/why/reservation-why.ts';
 import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { whyConnection } from '../../operations/why/connection-why.ts';
 import { isTaskKind, taskNamed } from '../tasks/task-name.ts';
 
 export interface WhyOptions {

@@ -1,6 +1,7 @@
 /** What `gantry describe` and `gantry why` say of the size of a job's tasks. */
-import type { Job } from '../../api/kinds/jobs/job.ts';
+
 import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import type { Job } from '../../api/kinds/jobs/job.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { type Entry, line, moment, optionalSection } from './outline.ts';
 import { amounts } from './task.ts';

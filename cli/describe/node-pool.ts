@@ -30,7 +30,11 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
 export function machineRows(machines: readonly Machine[], nowMs: number): string[][] {
   if (machines.length === 0) return [['<none>']];
   const rows = machines.map(({ id, phase, since, node = '', message = '' }) => [
-    ...[id, phase, age(since, nowMs), node, message],
+    id,
+    phase,
+    age(since, nowMs),
+    node,
+    message,
   ]);
   return [['MACHINE', 'PHASE', 'SINCE', 'NODE', 'MESSAGE'], ...rows];
 }

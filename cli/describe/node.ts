@@ -1,7 +1,8 @@
 /** A node as an outline: what it is, what it has, and which tasks have how much of it. */
-import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
+import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';

@@ -6,6 +6,12 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
+import { age } from '../../lib/terminal/age.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import { changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import {
   awaitsSettings,
@@ -13,13 +19,7 @@ import {
   type SettingsBack,
   settingsBack,
 } from '../jobs/job-settings.ts';
-import { changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
-import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
-import { shownName } from '../../operations/objects/resource-names.ts';
-import { age } from '../../lib/terminal/age.ts';
 import { eachReported, exitCodes, UsageError } from '../output/failure.ts';
-import { printable } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Edit, Version } from './recorded-versions.ts';
 

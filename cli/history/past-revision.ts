@@ -4,8 +4,8 @@
  */
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../output/failure.ts';
 import { parseMoment } from './moment.ts';
 

@@ -1,12 +1,12 @@
 /** `gantry timeline`: what happened between two moments, in the whole cluster or to one object: changes, moves, failures. */
 import { isAbout, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import type { CommandFunction } from '../command.ts';
-import { parseTargets } from '../../operations/objects/target.ts';
-import { exitCodes, UsageError } from '../output/failure.ts';
 import { clockText, dayText } from '../../lib/terminal/local-time.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { parseTargets } from '../../operations/objects/target.ts';
+import type { CommandFunction } from '../command.ts';
+import { exitCodes, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { authorOf, changeText } from './history.ts';
 import { journalOf } from './journal.ts';

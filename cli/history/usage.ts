@@ -3,16 +3,16 @@
  * those that ended within what the cluster's journal remembers.
  */
 
-import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
+import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { accountOf } from '../../api/kinds/tasks/task-account.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { CommandFunction } from '../command.ts';
-import { exitCodes, UsageError } from '../output/failure.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandFunction } from '../command.ts';
+import { exitCodes, UsageError } from '../output/failure.ts';
 import { journalOf } from './journal.ts';
 import { parseMoment } from './moment.ts';
 

@@ -1,11 +1,15 @@
 /** `gantry expose`: makes a workload reachable from outside by HTTP, under the name of a host. */
-import { acmeRecord, automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
+import {
+  acmeRecord,
+  automatic,
+  certificateAnnotation,
+} from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, Secret, Service } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
-import type { CommandFunction } from '../command.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import type { CommandFunction } from '../command.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { automaticSecret, type ExposeOptions, ingressSpec, serviceFor, serviceOf } from './plan-exposure.ts';

@@ -2,10 +2,10 @@
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { sleep } from '../../lib/clock.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
-import type { CommandContext } from '../command.ts';
+import { sleep } from '../../lib/clock.ts';
 import { printable } from '../../lib/terminal/output.ts';
+import type { CommandContext } from '../command.ts';
 import { holdUps, type Progress, progressOf } from './job-progress.ts';
 
 const lookMs = 500;

@@ -10,10 +10,10 @@ import {
   resourceAmounts,
   resourceList,
 } from '../../api/meta/quantity.ts';
-import type { CommandContext } from '../command.ts';
-import { checkName } from '../../operations/objects/target.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { checkName } from '../../operations/objects/target.ts';
+import type { CommandContext } from '../command.ts';
 import type { Session } from '../session.ts';
 import {
   type Gain,
@@ -80,8 +80,13 @@ function tableOf(
       `${amountText(resource, requests[resource])} → ${amountText(resource, target[resource])}`;
     return [
       ...(allNamespaces ? [job.metadata.namespace ?? ''] : []),
-      ...[name, String(tasks), change('cpu'), change('memory'), freedText(frees)],
-      ...[sizingOf(job)?.mode ?? 'Recommend', `${age(since, nowMs)}${enoughSince ? '' : ', too short'}`],
+      name,
+      String(tasks),
+      change('cpu'),
+      change('memory'),
+      freedText(frees),
+      sizingOf(job)?.mode ?? 'Recommend',
+      `${age(since, nowMs)}${enoughSince ? '' : ', too short'}`,
     ];
   });
   return formatTable([allNamespaces ? ['NAMESPACE', ...header] : header, ...rows]);
@@ -138,9 +143,15 @@ function asJson(gains: readonly Gain[], { cell, unmeasured }: Pick<Findings, 'ce
   const { cpu = 0, memory = 0 } = cell;
   return {
     jobs: gains.map(({ job, name, tasks, requests, target, frees, share }) => ({
-      ...{ namespace: job.metadata.namespace, name: job.metadata.name, workload: name, tasks },
-      ...{ requests: resourceList(requests), target: resourceList(target), frees: signed(frees) },
-      ...{ share, mode: sizingOf(job)?.mode ?? 'Recommend' },
+      namespace: job.metadata.namespace,
+      name: job.metadata.name,
+      workload: name,
+      tasks,
+      requests: resourceList(requests),
+      target: resourceList(target),
+      frees: signed(frees),
+      share,
+      mode: sizingOf(job)?.mode ?? 'Recommend',
       scaledBy: scaledBy(job),
       since: job.status.recommendation?.since,
       enoughSince: job.status.recommendation?.enoughSince,

@@ -1,6 +1,7 @@
 /** What jobs request, what their work needs by their recommendations, and what a change would free. Pure. */
-import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+
 import { sizedResources, sizedSpec, withSizes } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';

@@ -16,15 +16,15 @@ import {
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
-import type { CommandFunction } from '../command.ts';
+import { age } from '../../lib/terminal/age.ts';
+import { printable } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { toYaml } from '../../operations/apply/yaml-text.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { age } from '../../lib/terminal/age.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
-import { printable } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandFunction } from '../command.ts';
 import { history, undo } from '../history/history.ts';
+import { eachReported, UsageError } from '../output/failure.ts';
 import { isJob, rollingNamed } from './rollout.ts';
 
 interface Version {

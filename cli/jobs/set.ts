@@ -4,12 +4,21 @@
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
-import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../../operations/apply/dry-run.ts';
+import {
+  dryRunSuffix,
+  parseDryRun,
+  type WriteOptions,
+  writeParameters,
+} from '../../operations/apply/dry-run.ts';
 import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
-import { type Located, type SelectionOptions, selectedObjects } from '../../operations/objects/object-source.ts';
+import {
+  type Located,
+  type SelectionOptions,
+  selectedObjects,
+} from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

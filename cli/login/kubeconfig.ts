@@ -7,8 +7,8 @@ import { kubernetesSigners } from '../../api/kinds/certificates/signers.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
 
 export interface KubeconfigOptions {

@@ -4,12 +4,12 @@
  */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isHttpsUrl } from '../../lib/https-url.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
+import { logInWith, type Provider, providersOf, renewTokens } from '../../client/access/provider-login.ts';
+import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { CommandFunction } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
-import { logInWith, type Provider, providersOf, renewTokens } from '../../client/access/provider-login.ts';
 import { endOf, TokenCache } from './token-cache.ts';
 
 export interface ProviderOptions {

@@ -7,8 +7,8 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { withFileLock } from '../../client/access/file-lock.ts';
-import { replaceFile } from '../../client/access/shared-file.ts';
 import type { Provider, Tokens } from '../../client/access/provider-login.ts';
+import { replaceFile } from '../../client/access/shared-file.ts';
 
 /** A token that ends this soon is as good as over. */
 const leastMs = 30_000;

@@ -1,7 +1,7 @@
 /** `gantry cordon` and `uncordon`: whether new tasks may come to a node. Running tasks stay. */
 import { Node } from '../../api/kinds/resources.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
 import { checkName } from '../../operations/objects/target.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
 
 export const cordon: CommandFunction<object> = (context, args) => setUnschedulable(context, args, true);

@@ -4,16 +4,17 @@
  * granted. A service that may surge has its stand-in elsewhere before its task ends. A `--deadline` is shared out among the bands, and whoever is left when his band's share ends is deleted
  * whatever his budget says. Tasks of jobs of type PerNode stay: they serve the node itself, and would come back to it.
  */
-import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
+
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
+import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { sleep } from '../../lib/clock.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
+import { sleep } from '../../lib/clock.ts';
 import { parseDuration, parseTimeout } from '../../lib/terminal/age.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { cordon, nodeNames } from './cordon.ts';

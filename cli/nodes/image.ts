@@ -10,9 +10,9 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported, UsageError } from '../output/failure.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import type { Session } from '../session.ts';
 import { nodeNames, workOnNodes } from './node-work.ts';
 

@@ -1,11 +1,11 @@
 /** Work of several nodes for one command, side by side, with a word on how far each of them is. */
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, type Status } from '../../api/meta/api-error.ts';
-import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { NodeRequest } from '../../client/transport/node-request.ts';
-import type { CommandContext } from '../command.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { lines } from '../../lib/terminal/lines.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
+import type { CommandContext } from '../command.ts';
 
 export interface NodeWork<T> {
   /** Each does it once; the first node of each is asked. */

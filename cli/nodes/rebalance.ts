@@ -1,6 +1,7 @@
 /** `gantry rebalance`: moves tasks of services to better places, one at a time. */
-import type { CommandFunction, LocalCluster } from '../command.ts';
+
 import { parseDuration } from '../../lib/terminal/age.ts';
+import type { CommandFunction, LocalCluster } from '../command.ts';
 import { UsageError } from '../output/failure.ts';
 
 export interface RebalanceFlags {

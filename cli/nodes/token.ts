@@ -7,15 +7,15 @@ import {
   serversGroup,
   storedToken,
 } from '../../api/kinds/access/bootstrap-secret.ts';
-import { humanDuration } from '../../lib/duration.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { Secret } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { createJoinToken } from '../../client/access/join-tokens.ts';
-import type { CommandFunction } from '../command.ts';
+import { humanDuration } from '../../lib/duration.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { CommandFunction } from '../command.ts';
+import { eachReported, UsageError } from '../output/failure.ts';
 
 interface CreateOptions {
   server?: boolean;

@@ -3,9 +3,9 @@ import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { GetParameters } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
+import { lines } from '../../lib/terminal/lines.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import type { Session } from '../session.ts';
-import { lines } from '../../lib/terminal/lines.ts';
 
 export interface TableColumn {
   name: string;

@@ -1,8 +1,8 @@
 /** Which columns of a server's table are shown, and the text of each cell. */
 import { age } from '../../lib/terminal/age.ts';
-import { valueText } from './jsonpath.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { header } from '../../lib/terminal/table.ts';
+import { valueText } from './jsonpath.ts';
 import type { TableColumn, TableRow } from './table-source.ts';
 
 export interface ViewOptions {

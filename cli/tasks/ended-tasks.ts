@@ -22,7 +22,8 @@ export async function endedTasks(
     uids.add(uid);
     const spec = { nodeName: node, containers: containers.map((container) => ({ name: container })) };
     const containerStatuses = containers.map((container) => ({
-      ...{ name: container, restartCount: 0 },
+      name: container,
+      restartCount: 0,
       state: { terminated: { exitCode: 0 } },
     }));
     const status = {

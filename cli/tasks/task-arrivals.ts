@@ -1,8 +1,8 @@
 /** Every task a selector finds, once each, those of later too: what following a whole job's log goes by. */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 
 const pauseMs = 1000;
 

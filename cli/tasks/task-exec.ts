@@ -5,8 +5,8 @@ import { channel, chunkBytes, encodeSize, exitCodeOf } from '../../api/meta/stre
 import { type ExecRequest, execQuery } from '../../api/meta/streams/stream-requests.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
-import type { Session } from '../session.ts';
 import type { Terminal } from '../../lib/terminal/terminal.ts';
+import type { Session } from '../session.ts';
 
 export interface ExecTarget {
   task: string;

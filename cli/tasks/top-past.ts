@@ -2,11 +2,11 @@
 import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kinds/history/measurements.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
-import { checkName } from '../../operations/objects/target.ts';
-import { exitCodes, UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { checkName } from '../../operations/objects/target.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { parseMoment } from '../history/moment.ts';
+import { exitCodes, UsageError } from '../output/failure.ts';
 
 export interface TopOptions {
   selector?: string;
@@ -60,8 +60,15 @@ export async function topPast(
   ]);
   const head = [
     ...(options.allNamespaces && of !== 'node' ? ['NAMESPACE'] : []),
-    ...['NAME', 'CPU(least)', 'CPU(mean)', 'CPU(most)', 'CPU'],
-    ...['MEMORY(least)', 'MEMORY(mean)', 'MEMORY(most)', 'MEMORY'],
+    'NAME',
+    'CPU(least)',
+    'CPU(mean)',
+    'CPU(most)',
+    'CPU',
+    'MEMORY(least)',
+    'MEMORY(mean)',
+    'MEMORY(most)',
+    'MEMORY',
   ];
   context.io.out(formatTable(options.headers === false ? rows : [head, ...rows]));
   return exitCodes.ok;

@@ -1,8 +1,9 @@
 /** `gantry top nodes` and `top tasks`: what is used now, against what there is or was asked for. */
-import { expectedUseOf, lentNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
+import { expectedUseOf, lentNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -14,10 +15,10 @@ import {
   resourceAmounts,
 } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import type { CommandContext, CommandFunction } from '../command.ts';
-import { checkName } from '../../operations/objects/target.ts';
-import { UsageError } from '../output/failure.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { checkName } from '../../operations/objects/target.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { type TopOptions, topPast } from './top-past.ts';
 
@@ -103,8 +104,14 @@ export const topTasks: CommandFunction<TopOptions> = async (context, args, optio
   const lines = metrics.flatMap((each) => taskLines(each, tasks.get(keyOf(each)), options));
   const header = [
     ...(options.allNamespaces ? ['NAMESPACE'] : []),
-    ...['NAME', ...(options.containers ? ['CONTAINER'] : [])],
-    ...['CPU(cores)', 'CPU/REQ', 'CPU/LIMIT', 'MEMORY(bytes)', 'MEMORY/REQ', 'MEMORY/LIMIT'],
+    'NAME',
+    ...(options.containers ? ['CONTAINER'] : []),
+    'CPU(cores)',
+    'CPU/REQ',
+    'CPU/LIMIT',
+    'MEMORY(bytes)',
+    'MEMORY/REQ',
+    'MEMORY/LIMIT',
   ];
   return print(context, header, lines, options);
 };

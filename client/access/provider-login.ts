@@ -98,7 +98,10 @@ async function begin([library, config]: Discovered, redirectUri: string): Promis
   ];
   const scope = scopeOf(config);
   const address = library.buildAuthorizationUrl(config, {
-    ...{ scope, state, nonce, redirect_uri: redirectUri },
+    scope,
+    state,
+    nonce,
+    redirect_uri: redirectUri,
     code_challenge: await library.calculatePKCECodeChallenge(verifier),
     code_challenge_method: 'S256',
     // Some give a lasting token only to who was asked.

@@ -9,8 +9,8 @@ import type { SigningRequest } from '../../api/kinds/certificates/signing-reques
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { generateKeys, loadX509, privateKeyPem, signingAlgorithm } from '../../api/meta/certificates/x509.ts';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
+import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../client.ts';
 
 export interface WantedCertificate {
@@ -33,7 +33,9 @@ export function nodeCertificates(name: string, address: string) {
   return {
     client: { ...whose, signer: nodeClient, usages: ['digital signature', 'client auth'] },
     serving: {
-      ...{ ...whose, signer: nodeServer, usages: ['digital signature', 'server auth'] },
+      ...whose,
+      signer: nodeServer,
+      usages: ['digital signature', 'server auth'],
       hosts: [name, address],
     },
   } satisfies Record<string, WantedCertificate>;
@@ -79,7 +81,9 @@ export async function requestCertificate(
     {
       metadata: { generateName: 'csr-' },
       spec: {
-        ...{ request, signerName: signer, usages: [...usages] },
+        request,
+        signerName: signer,
+        usages: [...usages],
         ...(seconds === undefined ? {} : { expirationSeconds: seconds }),
       },
     },

@@ -9,8 +9,8 @@
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { SchedulerCall, SchedulerEvent, TaskStatus } from '../mesos/messages.ts';
 import { stderrLogger } from '../../lib/stderr-logger.ts';
+import type { SchedulerCall, SchedulerEvent, TaskStatus } from '../mesos/messages.ts';
 import { FrameworkCalls } from './framework-calls.ts';
 import type { FrameworkHandlers, FrameworkOptions } from './framework-terms.ts';
 import { leadingMaster } from './master-address.ts';

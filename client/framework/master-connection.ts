@@ -6,9 +6,9 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { request as httpsRequest } from 'node:https';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { Watchdog } from '../../lib/watchdog.ts';
 import type { SchedulerCall, SchedulerEvent } from '../mesos/messages.ts';
 import { RecordReader } from '../mesos/record-io.ts';
-import { Watchdog } from '../../lib/watchdog.ts';
 
 export interface MasterAccess {
   /** `principal:secret`, where the master asks for them. */

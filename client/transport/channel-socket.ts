@@ -8,9 +8,9 @@
 import { on } from 'node:events';
 import type { WebSocket } from 'ws';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
+import { closeFrame, decodeFrame, encodeFrame, type Frame } from '../../api/meta/streams/stream-channels.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { keepAlive } from '../../lib/keep-alive.ts';
-import { closeFrame, decodeFrame, encodeFrame, type Frame } from '../../api/meta/streams/stream-channels.ts';
 
 /** Messages waiting to be read before the socket is stopped, and before it goes on. */
 const highWaterMark = 16;

@@ -65,10 +65,15 @@ export function httpServer({
   const server = fastify({
     ...(tls ? { https: tls } : {}),
     // Answers take what they take: logs are followed for days.
-    ...{ bodyLimit, requestTimeout, keepAliveTimeout, connectionTimeout: 0 },
-    ...{ forceCloseConnections: true, exposeHeadRoutes: false },
+    bodyLimit,
+    requestTimeout,
+    keepAliveTimeout,
+    connectionTimeout: 0,
+    forceCloseConnections: true,
+    exposeHeadRoutes: false,
     routerOptions: {
-      ...{ maxParamLength, ignoreTrailingSlash: true },
+      maxParamLength,
+      ignoreTrailingSlash: true,
       querystringParser: (text) => new URLSearchParams(text) as never,
     },
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },

@@ -2,8 +2,8 @@
 import type { IncomingMessage } from 'node:http';
 import WebSocket from 'ws';
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../lib/clock.ts';
 import { socketOptions, streamProtocols } from '../../api/meta/streams/stream-channels.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
 import { knownServers } from '../access/known-servers.ts';

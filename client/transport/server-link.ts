@@ -3,8 +3,9 @@
  * server, it is asked whether it lives; one that is frozen or unplugged would keep everybody waiting for their deadline,
  * and watches for ever.
  */
-import { type Clock, systemClock } from '../../lib/clock.ts';
+
 import { Pulse } from '../../api/meta/streams/pulse.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { ServerSilent } from './https-exchange.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';

@@ -8,9 +8,9 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { refreshCredentials } from '../../client/access/kubeconfig-file.ts';
 import { ensureCertificates } from '../certificates.ts';
-import { type ClusterHome, readRecord } from '../local/cluster-home.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, readMachine } from '../install/machine-home.ts';
+import { type ClusterHome, readRecord } from '../local/cluster-home.ts';
 import type { Output } from '../options.ts';
 
 export interface AdminPlaces {

@@ -4,8 +4,8 @@
  */
 import { entryIn } from '../../api/kinds/access/credentials-record.ts';
 import { tokenKeyRotation as names, type TokenKeyRotation } from '../../api/kinds/access/rotations.ts';
-import { sleep } from '../../lib/clock.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
+import { sleep } from '../../lib/clock.ts';
 import { Steps } from '../steps.ts';
 import {
   awaitReports,

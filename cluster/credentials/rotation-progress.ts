@@ -10,10 +10,10 @@ import {
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Endpoints, Node } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { readCredentialsRecord } from '../../client/access/credentials-record.ts';
 import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { storeDirectory } from '../install/store-directory.ts';
 import type { Output } from '../options.ts';
 

@@ -18,9 +18,6 @@ import {
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import { issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
@@ -30,6 +27,9 @@ import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.
 import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { crossSign } from '../../controllers/certificate-signer/authority.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { readKeyPair } from '../certificates.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import {

@@ -6,7 +6,6 @@
  *   await giveVotes(store, clock);
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import {
   decideVotes,
@@ -16,6 +15,7 @@ import {
   promoteById,
   removeById,
 } from '../../api/store/etcd-members.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 

@@ -1,8 +1,8 @@
 /** `gantry store move`: from one store into another, as from the files of a first server into the etcd of several. */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { openStore, parseStoreAddress } from '../../api/store/open-store.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { stderrLogger } from '../../lib/stderr-logger.ts';
 import type { Output } from '../options.ts';
 import { moveStore } from './move-store.ts';

@@ -7,8 +7,8 @@
  */
 
 import { join } from 'node:path';
-import { hostAndPort } from '../../lib/ip-address.ts';
 import { parseStoreAddress } from '../../api/store/open-store.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 
 export interface StoreMember {
   /** That of its machine. */

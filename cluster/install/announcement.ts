@@ -9,9 +9,9 @@ import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-inf
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { joinTokenOf } from '../../api/meta/certificates/join-token.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { createJoinToken } from '../../client/access/join-tokens.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 const description = "of 'gantry server'";
 const lifeMs = 24 * 3_600_000;

@@ -3,8 +3,8 @@ import { homedir } from 'node:os';
 import { join as joinPaths, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../lib/clock.ts';
-import { clusterNames } from '../local/local-cluster-name.ts';
 import { installPackages } from '../host/machine.ts';
+import { clusterNames } from '../local/local-cluster-name.ts';
 import type { DirectoryFlags, JoinFlags, LeaveFlags, MachineFlags, Output, ServerFlags } from '../options.ts';
 import { PartFailure } from '../readiness.ts';
 import { inForeground } from './foreground.ts';
@@ -52,7 +52,10 @@ async function onMachine(
   const isRoot = process.getuid?.() === 0;
   const places = { home: homedir(), gantryHome: env['GANTRY_HOME'] || undefined };
   const context = {
-    ...{ home, clock, isRoot, output: io },
+    home,
+    clock,
+    isRoot,
+    output: io,
     kubeconfigFile: resolve(caller.kubeconfigFiles[0] ?? ''),
     contextOf: (cluster: string) => clusterNames(cluster, places).contextName,
     installPackages: async (sets: readonly string[]) => {

@@ -1,8 +1,8 @@
 /** A connection to etcd for the commands and the supervisor of a server, with the certificate of its member. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../lib/clock.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { MachineHome } from './machine-home.ts';
 
 export interface OnMachine {

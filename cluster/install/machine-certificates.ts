@@ -5,11 +5,11 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostAndPort } from '../../lib/ip-address.ts';
 import type { CertificateRequest, KeyPair } from '../../api/server/access/pki.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { serversExtension } from '../../client/access/kubeconfig-fields.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../client/access/kubeconfig-file.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import {
   controlPlaneClients,

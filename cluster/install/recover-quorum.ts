@@ -14,14 +14,13 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
-import { sleep } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { noteKey, readMoveNote } from '../../api/store/continued-store.ts';
 import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { readJson, writeJson } from '../local/cluster-home.ts';
+import { sleep } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
 import {
   addressIn,
@@ -32,6 +31,7 @@ import {
   peerUrl,
   storeUrl,
 } from '../etcd/store-member.ts';
+import { readJson, writeJson } from '../local/cluster-home.ts';
 import { Steps } from '../steps.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
 import type { MachineContext } from './machine-context.ts';

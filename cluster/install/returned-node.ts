@@ -1,8 +1,8 @@
 /** A node that somebody deleted or removed: its agent stays out until it is started anew, which these commands ask for. */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
 import type { PartsRecord } from '../supervisor.ts';
 import type { MachineRecord } from './machine-home.ts';

@@ -57,7 +57,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   };
   const { inForeground = false } = supervision;
   const supervisor = new Supervisor(home, {
-    ...{ clock, logger },
+    clock,
+    logger,
     self: { ...self, ...(inForeground ? { inForeground } : {}) },
   });
   const renewals = new Loop({

@@ -1,9 +1,9 @@
 /** Which local cluster a command means: by its name, by its context, or by what there is. */
 
 import { ApiError } from '../../api/meta/api-error.ts';
-import { clusterNames, defaultClusterName } from './local-cluster-name.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
 import { localClusters } from './cluster-home.ts';
+import { clusterNames, defaultClusterName } from './local-cluster-name.ts';
 
 /** Flags of all commands. */
 export interface ClusterChoice {

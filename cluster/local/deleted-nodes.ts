@@ -1,10 +1,10 @@
 /** Nodes of a local cluster that somebody deleted: their agents stay out, until `up` asks for the nodes again. */
 import { Node } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
-import { type ClusterRecord, ownNodes } from './cluster-home.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
 import type { PartsRecord } from '../supervisor.ts';
+import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 
 const graceMs = 10_000;
 

@@ -7,17 +7,17 @@
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
-import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 import { endParts } from '../ended-parts.ts';
+import type { DownOptions, Output } from '../options.ts';
+import { Steps } from '../steps.ts';
+import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 import { clusterVolumes, keepVolumes } from './kept-volumes.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
-import type { DownOptions, Output } from '../options.ts';
 import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './parts.ts';
-import { Steps } from '../steps.ts';
 
 /** Of containers whose data stay: most programs write what they have when they are told to end. */
 const containerGraceMs = 5000;

@@ -3,10 +3,10 @@
  * is started again. `up` holds them until its parts listen; from then on the supervisor does.
  */
 import type { Socket } from 'node:dgram';
-import type { ClusterRecord } from './cluster-home.ts';
-import type { PartsRecord } from '../supervisor.ts';
 import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
+import type { PartsRecord } from '../supervisor.ts';
+import type { ClusterRecord } from './cluster-home.ts';
 
 export class KeptPorts {
   readonly #sockets = new Map<number, Socket>();

@@ -13,10 +13,10 @@ import { join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { clusterNameWords } from './local-cluster-name.ts';
 import { runCommand } from '../../nodeagent/command.ts';
 import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
+import { clusterNameWords } from './local-cluster-name.ts';
 
 export interface NodeVolume extends StoredVolume {
   node: string;
@@ -74,8 +74,13 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
       kind: 'PersistentVolume',
       metadata: { name },
       spec: {
-        ...{ accessModes, capacity, storageClassName, claimRef: claim },
-        ...{ local: { path }, nodeAffinity: affinityTo(node), persistentVolumeReclaimPolicy: 'Retain' },
+        accessModes,
+        capacity,
+        storageClassName,
+        claimRef: claim,
+        local: { path },
+        nodeAffinity: affinityTo(node),
+        persistentVolumeReclaimPolicy: 'Retain',
       },
     },
     {
@@ -84,7 +89,8 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
       metadata: claim,
       // The default class stays out, so that applying a claim that names none changes nothing.
       spec: {
-        ...{ accessModes, resources: { requests: capacity } },
+        accessModes,
+        resources: { requests: capacity },
         ...(storageClassName === localClassName ? {} : { storageClassName }),
       },
     },

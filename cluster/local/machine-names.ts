@@ -9,8 +9,8 @@ import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import type { ClusterHome, ClusterRecord } from './cluster-home.ts';
-import { clusterCgroup } from './parts.ts';
 import { hasLink, namespacePath } from './network.ts';
+import { clusterCgroup } from './parts.ts';
 
 /** Throws Conflict when the plan would take something that is there already and was not taken by this cluster. */
 export async function refuseTakenNames(

@@ -46,7 +46,9 @@ export async function chooseBridge(machineName: string): Promise<Bridge> {
     const subnet = `10.${200 + (at >> 8)}.${at & 255}`;
     if (!taken.has(subnet))
       return {
-        ...{ device: `gtry-${digest.toString('hex').slice(0, 8)}`, subnet, address: `${subnet}.1` },
+        device: `gtry-${digest.toString('hex').slice(0, 8)}`,
+        subnet,
+        address: `${subnet}.1`,
         ...(hasIpv6() ? { prefix: prefixOf(digest) } : {}),
       };
   }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { kubeconfigOf, nodePki } from '../certificates.ts';
+import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -13,7 +14,6 @@ import {
 } from './cluster-home.ts';
 import { balancerAddresses, namespacePath } from './network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
-import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
 
 export interface Part {
   name: string;

@@ -12,6 +12,8 @@ import { parseFlags } from '../../nodeagent/flags.ts';
 import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
 import { checkApiServerSettings, planApiServer } from '../api-server-settings.ts';
+import type { ReservedPorts } from '../host/ports.ts';
+import type { Driver, UpOptions } from '../options.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -21,10 +23,8 @@ import {
   ownNodes,
 } from './cluster-home.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
-import type { ReservedPorts } from '../host/ports.ts';
-import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
-import type { Driver, UpOptions } from '../options.ts';
 import { agentArgs } from './parts.ts';
+import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 
 const defaultApiPort = 7443;
 const agentPort = 10250;

@@ -5,11 +5,11 @@
  */
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { parseRange, rangeText } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 import type { ClusterRecord } from './cluster-home.ts';
 import { type Bridge, ipBatch } from './network.ts';

@@ -3,12 +3,12 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { identify } from '../host/process-identity.ts';
+import { Supervisor } from '../supervisor.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { KeptPorts, machinePorts } from './kept-ports.ts';
-import { identify } from '../host/process-identity.ts';
-import { keepRoutes } from './routes.ts';
 import { type Part, partsOf } from './parts.ts';
-import { Supervisor } from '../supervisor.ts';
+import { keepRoutes } from './routes.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });

@@ -8,16 +8,30 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
-import { prepareImages } from './cached-images.ts';
 import { ensureCertificates } from '../certificates.ts';
+import { examineMachine, type Machine } from '../host/machine.ts';
+import type { ReservedPorts } from '../host/ports.ts';
+import { signal } from '../host/process-identity.ts';
+import type { Output, UpOptions } from '../options.ts';
+import {
+  type Waiting,
+  waitFor,
+  waitForApiServer,
+  waitForJobs,
+  waitForMesos,
+  waitForNodes,
+} from '../readiness.ts';
+import { Steps } from '../steps.ts';
+import { readParts } from '../supervisor.ts';
+import { prepareImages } from './cached-images.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -28,28 +42,14 @@ import {
 } from './cluster-home.ts';
 import { bringBackNodes } from './deleted-nodes.ts';
 import { partHasPort } from './kept-ports.ts';
-import { examineMachine, type Machine } from '../host/machine.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';
-import { ensureBridge, ensureNamespace } from './network.ts';
-import type { ReservedPorts } from '../host/ports.ts';
-import { signal } from '../host/process-identity.ts';
-import { ensureRoutes } from './routes.ts';
 import { monitoringAddresses, monitoringManifest, requireMonitoring } from './monitoring.ts';
-import type { Output, UpOptions } from '../options.ts';
-import { nodeCountOf, planCluster } from './plan.ts';
+import { ensureBridge, ensureNamespace } from './network.ts';
 import { installProvider } from './node-pool/program.ts';
-import {
-  type Waiting,
-  waitFor,
-  waitForApiServer,
-  waitForJobs,
-  waitForMesos,
-  waitForNodes,
-} from '../readiness.ts';
+import { nodeCountOf, planCluster } from './plan.ts';
+import { ensureRoutes } from './routes.ts';
 import { showApplied } from './show.ts';
-import { Steps } from '../steps.ts';
-import { readParts } from '../supervisor.ts';
 
 export interface UpContext {
   home: ClusterHome;

@@ -11,12 +11,9 @@
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { seededRandom } from '../../lib/random.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
-import type { ApiRequest, ApiResponse } from '../../api/server/http/request.ts';
 import { KeyRing } from '../../api/server/encryption/key-ring.ts';
+import type { ApiRequest, ApiResponse } from '../../api/server/http/request.ts';
 import { type ApiServer, createApiServer } from '../../api/server/server.ts';
 import type { User } from '../../api/server/user.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
@@ -33,6 +30,9 @@ import type {
   TransportRequest,
   TransportStream,
 } from '../../client/transport/transport.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 
 /** With the server's inside, for our own tests. */
 export interface TestCluster extends PublicTestCluster {

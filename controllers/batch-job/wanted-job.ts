@@ -16,7 +16,11 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   return {
     type: 'Batch',
     ...changingFields(batchJob),
-    ...{ completionMode, podFailurePolicy, podReplacementPolicy, successPolicy, backoffLimitPerIndex },
+    completionMode,
+    podFailurePolicy,
+    podReplacementPolicy,
+    successPolicy,
+    backoffLimitPerIndex,
     template: hostname ? { ...template, spec: { hostname, ...template?.spec } } : template,
   } as JobSpec;
 }
@@ -32,7 +36,11 @@ function changingFields({ spec }: BatchJob) {
   const { parallelism, completions, backoffLimit, maxFailedIndexes, suspend, activeDeadlineSeconds } = spec;
   const deadline = activeDeadlineSeconds === undefined ? undefined : Math.max(1, activeDeadlineSeconds);
   return {
-    ...{ parallelism, completions, backoffLimit, maxFailedIndexes, suspend },
+    parallelism,
+    completions,
+    backoffLimit,
+    maxFailedIndexes,
+    suspend,
     activeDeadlineSeconds: deadline,
   };
 }

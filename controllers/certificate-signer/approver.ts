@@ -29,7 +29,9 @@ async function approve(
     );
   };
   const verdict = decideApproval({
-    ...{ request, asked: parsed.asked, isLiving },
+    request,
+    asked: parsed.asked,
+    isLiving,
     task: await taskAskedFor(request, parsed, client),
   });
   if (!verdict) return;

@@ -5,7 +5,12 @@
 import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { identityOf, serviceHosts, serviceSigner, taskOfHost } from '../../api/kinds/tasks/service-identity.ts';
+import {
+  identityOf,
+  serviceHosts,
+  serviceSigner,
+  taskOfHost,
+} from '../../api/kinds/tasks/service-identity.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { type ParsedRequest, sign } from './authority.ts';
@@ -47,11 +52,9 @@ export async function serviceCertificate(
     { client, clock },
   );
   return sign({ ...parsed, asked: { ...parsed.asked, names } }, authority, {
-    ...{
-      usages: request.spec.usages ?? [],
-      seconds: secondsOf(request.spec, mostSeconds),
-      nowMs: clock.now(),
-    },
+    usages: request.spec.usages ?? [],
+    seconds: secondsOf(request.spec, mostSeconds),
+    nowMs: clock.now(),
     commonName: name.slice(0, longestCommonName),
   });
 }

@@ -1,10 +1,10 @@
 /** Whether the proxies of the ways in answer an authority for these hosts: asked before it is, as it may look at any node, and counts what fails. */
 import { request } from 'node:http';
 import { Task } from '../../api/kinds/resources.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import { isProxy } from '../ingress/proxy-job.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'clock' | 'signal'>;

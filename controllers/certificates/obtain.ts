@@ -77,7 +77,8 @@ export async function obtainByAcme(
       known: attempt.order,
       onOrder: (order) => writeAttempt(client, secret, { ...attempt, order }),
       prover: proverFor(work, context),
-      ...{ clock, signal },
+      clock,
+      signal,
     });
   } catch (error) {
     if (error instanceof Refusal && error.kind === 'accountDoesNotExist') await accounts.forget(context);

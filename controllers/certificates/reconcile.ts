@@ -136,7 +136,10 @@ class CertificateKeeper {
     }
     const work: AcmeWork = {
       ...this.#options,
-      ...{ secret: key, asker, accounts: this.#accounts, settings: issuer.settings },
+      secret: key,
+      asker,
+      accounts: this.#accounts,
+      settings: issuer.settings,
     };
     const obstacle = await whyNotProvable(hosts, work, context);
     if (obstacle) {
@@ -146,8 +149,13 @@ class CertificateKeeper {
     const before = attempt && isSame(attempt, { hosts, issuer: issuer.id }) ? attempt : undefined;
     const failures = (before?.failures ?? 0) + 1;
     const begun: Attempt = {
-      ...{ hosts, issuer: issuer.id, key: before?.key ?? (await newKey()), order: before?.order },
-      ...{ triedMs: clock.now(), pauseMs: pauseAfter(failures), failures },
+      hosts,
+      issuer: issuer.id,
+      key: before?.key ?? (await newKey()),
+      order: before?.order,
+      triedMs: clock.now(),
+      pauseMs: pauseAfter(failures),
+      failures,
     };
     await writeAttempt(client, key, begun);
     const asking = `${new URL(issuer.id).host} is asked for a certificate for ${hosts.join(', ')}`;
@@ -166,7 +174,8 @@ class CertificateKeeper {
       await writeAttempt(client, key, { ...rest, pauseMs, message });
       const again = timestamp(begun.triedMs + pauseMs);
       events.record(asker.object, {
-        ...{ type: 'Warning', reason: 'CertificateFailed' },
+        type: 'Warning',
+        reason: 'CertificateFailed',
         message: `${nameOf(key)} for ${hosts.join(', ')}: ${message}; it is tried again at ${again}, or when Secret ${attemptKey(key).name} is deleted`,
       });
       return this.#tell(job, {
@@ -200,7 +209,8 @@ class CertificateKeeper {
       'untilMs' in verdict && verdict.untilMs !== undefined ? `, until ${dayOf(verdict.untilMs)}` : '';
     const hint = 'own' in issuer ? ', which "gantry certificate root" shows' : '';
     events.record(wanted.asker.object, {
-      ...{ type: 'Normal', reason: 'CertificateIssued' },
+      type: 'Normal',
+      reason: 'CertificateIssued',
       message: `Secret ${name} has a certificate for ${wanted.hosts.join(', ')} by ${signerOf(issuer.id)}${hint}${ends}`,
     });
     return this.#tell(job, verdict);

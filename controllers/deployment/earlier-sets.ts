@@ -4,8 +4,8 @@
  */
 import { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import { controllerOf, keyOf, ownerReference } from '../../api/meta/object-meta.ts';
-import { resolveCount } from '../../lib/percent.ts';
 import type { Caches, KeyMapping, ReconcileContext } from '../../client/controller.ts';
+import { resolveCount } from '../../lib/percent.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { PodCounts } from '../workloads/pod-counts.ts';
 import { selectorOf } from '../workloads/pod-ownership.ts';

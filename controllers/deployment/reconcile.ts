@@ -58,7 +58,10 @@ async function reconcileDeployment(
   const versions = all.filter((set) => !earlier.includes(set));
   await keepVersions(deployment, { versions, current, revision, counts, job }, client);
   return deploymentStatus({
-    ...{ deployment, current, job, ofCurrent },
+    deployment,
+    current,
+    job,
+    ofCurrent,
     all: sumOf([countPods(facts), ...earlier.map(({ status }) => status)]),
     nowMs: clock.now(),
   });

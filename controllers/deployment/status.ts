@@ -49,7 +49,8 @@ export function deploymentStatus(observed: Observed): Deployment['status'] {
     const before = conditionOf(conditions, condition.type);
     const isSame = before?.status === condition.status && before.reason === condition.reason;
     const lastUpdateTime = isSame ? (before as { lastUpdateTime?: string }).lastUpdateTime : timestamp(nowMs);
-    conditions = withCondition(conditions, { ...condition, ...{ lastUpdateTime } }, nowMs);
+    const updated = { ...condition, lastUpdateTime };
+    conditions = withCondition(conditions, updated, nowMs);
   }
   const { generation } = metadata;
   const failure = replicaFailure(observed.job);

@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Deployment, ReplicaSet } from '../../api/kinds/resources.ts';
 import { revisionAnnotation } from '../../api/kinds/workloads/versions.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
-import { resolveCount } from '../../lib/percent.ts';
 import type { Draft } from '../../client/client.ts';
+import { resolveCount } from '../../lib/percent.ts';
 import { podHashLabel } from '../workloads/job-of.ts';
 
 export { revisionAnnotation };

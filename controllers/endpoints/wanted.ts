@@ -15,8 +15,8 @@ import { memberHostName, targetPortNumber, taskAddress } from '../../api/kinds/t
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
-import { type Family, familyNames, familyOf } from '../../lib/ip-address.ts';
 import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts';
+import { type Family, familyNames, familyOf } from '../../lib/ip-address.ts';
 
 /** Endpoints that share their ports and their IP family: they can be in one slice. */
 export interface EndpointGroup {

@@ -38,7 +38,9 @@ export function attachmentsOf(
     )
     .map((parent): Attachment => {
       const none = (reason: string, message: string): Attachment => ({
-        ...{ route, parent, listeners: [] },
+        route,
+        parent,
+        listeners: [],
         problem: { reason, message },
       });
       const named = listeners.filter(

@@ -4,8 +4,9 @@
  *
  * Invariant: everything in `routes` was checked or made here, and is safe in the proxies' files and on their socket.
  */
-import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/networking/host-claims.ts';
+
 import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
+import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/networking/host-claims.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
@@ -69,7 +70,10 @@ export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDec
       ),
     ).size;
   return {
-    ...{ gateway, verdicts: draft.verdicts, routes: draft.routes, summary: draft.summary },
+    gateway,
+    verdicts: draft.verdicts,
+    routes: draft.routes,
+    summary: draft.summary,
     listeners: listeners.map((listener) => ({ ...listener, attachedRoutes: attached(listener.name) })),
   };
 }

@@ -89,7 +89,12 @@ function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): 
   const found = needsCertificate ? certificatesOf(gateway, listener, world) : { certificates: [] };
   const odd = wanted.find((each) => !isKnown(each));
   return {
-    ...{ name, port, hostname, protocol, isPassedOn, allowed: allowedRoutes },
+    name,
+    port,
+    hostname,
+    protocol,
+    isPassedOn,
+    allowed: allowedRoutes,
     kinds:
       wanted.length === 0
         ? possible

@@ -3,8 +3,8 @@
  * as people want it. Pure.
  */
 import { createHash } from 'node:crypto';
-import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import type { Gateway, Job, Service, Task } from '../../api/kinds/resources.ts';
 import { gatewayAnnotation, gatewayLabel, gatewayProxies } from '../../api/kinds/services/gateway-proxies.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -33,7 +33,8 @@ export function identityOf(gateway: string): { name: string; namespace: string; 
 function metadataOf(gateway: Gateway) {
   const { name, label } = identityOf(keyOf(gateway));
   return {
-    ...{ name, namespace },
+    name,
+    namespace,
     labels: { [gatewayLabel]: label },
     annotations: { [gatewayAnnotation]: keyOf(gateway) },
   };

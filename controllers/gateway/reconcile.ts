@@ -3,9 +3,9 @@
  * its routes, what is served. What that is in detail, each proxy finds out by itself (../ingress/proxy).
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import { gatewayController as controllerName } from '../../api/kinds/gateways/gateway-names.ts';
 import { jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import {
   EndpointSlice,
   Gateway,

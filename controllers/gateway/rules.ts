@@ -221,7 +221,8 @@ function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Don
   const port = requestRedirect.port ?? (requestRedirect.scheme ? usual : entrance.port);
   return {
     redirect: {
-      ...{ status, scheme },
+      status,
+      scheme,
       ...(host ? { host } : {}),
       ...(port === usual ? {} : { port }),
       ...(path ? { path: newPath(path, match) } : {}),
@@ -234,7 +235,10 @@ function sharingOf(cors: NonNullable<HttpFilter['cors']>): Sharing {
   const odd = [...allowMethods, ...allowHeaders, ...exposeHeaders].find((name) => !token.test(name));
   if (odd !== undefined) throw new Unsupported(`shares ${JSON.stringify(odd)}, which is no name`);
   return {
-    ...{ origins: allowOrigins, methods: allowMethods, headers: allowHeaders, exposed: exposeHeaders },
+    origins: allowOrigins,
+    methods: allowMethods,
+    headers: allowHeaders,
+    exposed: exposeHeaders,
     hasCredentials: cors.allowCredentials ?? false,
     maxAgeSeconds: cors.maxAge,
   };

@@ -113,7 +113,9 @@ function listenerConditions(
   ];
   // True is bad in these.
   const told = (type: string, problem: Problem): NewCondition => ({
-    ...{ type, status: 'True', ...problem },
+    type,
+    status: 'True',
+    ...problem,
     observedGeneration: gateway.metadata.generation ?? 1,
   });
   const known = before.filter(({ type }) => !['Conflicted', 'OverlappingTLSConfig'].includes(type));

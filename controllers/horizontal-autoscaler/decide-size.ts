@@ -2,14 +2,15 @@
  * How many tasks a job with `spec.scale` has next, and why. Pure. Between its limits the recommender decides; to none and
  * back, whether anybody connects to its services.
  */
-import { durationMs } from '../../lib/duration.ts';
+
 import type { JobScale, JobScaleStatus } from '../../api/kinds/autoscaling/job-scale.ts';
-import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
-import type { Job } from '../../api/kinds/resources.ts';
 import { wholeBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import type { Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseQuantity } from '../../api/meta/quantity.ts';
+import { durationMs } from '../../lib/duration.ts';
 import type { History } from './limits.ts';
 import {
   condition,

@@ -76,7 +76,12 @@ async function reconcileSize(
   const atMs = clock.monotonicMs();
   const idleMs = memory.idleMs(key, job.status.scale?.lastDemandTime, atMs);
   const size = decideSize({
-    ...{ job, metrics, answers, idleMs, atMs, nowMs: clock.now() },
+    job,
+    metrics,
+    answers,
+    idleMs,
+    atMs,
+    nowMs: clock.now(),
     history: memory.histories.of(key, current, atMs),
     canWake: context
       .cache(Service)

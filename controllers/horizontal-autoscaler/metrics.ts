@@ -9,9 +9,9 @@ import type {
   MetricValue,
   TargetReference,
 } from '../../api/kinds/autoscaling/metrics.ts';
+import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
 import { ApiError, asApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';
@@ -195,7 +195,9 @@ class Answers {
       throw new ApiError('NotFound', 'no pods returned by selector while calculating replica count');
     const { averageUtilization: utilization, averageValue = '0' } = target;
     const answer = replicasByUsage({
-      ...{ pods, isCpu: of.isCpu, nowMs: this.#context.clock.now() },
+      pods,
+      isCpu: of.isCpu,
+      nowMs: this.#context.clock.now(),
       goal: utilization === undefined ? { average: numberOf(averageValue) } : { utilization },
       current: this.#current,
       tolerance: this.#tolerance,

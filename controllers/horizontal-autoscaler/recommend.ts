@@ -90,7 +90,10 @@ function decide({ limits, current, answers, history, atMs }: Question): Decision
     return { replicas: current, recommended: current, failure: known, conditions };
   }
   const { replicas, ableToScale, limited } = limitReplicas({
-    ...{ limits, current, history, atMs },
+    limits,
+    current,
+    history,
+    atMs,
     wanted: largest.replicas,
   });
   const within = {
@@ -99,7 +102,8 @@ function decide({ limits, current, answers, history, atMs }: Question): Decision
   };
   const found = `the HPA was able to successfully calculate a replica count from ${largest.what}`;
   return {
-    ...{ replicas, recommended: largest.replicas },
+    replicas,
+    recommended: largest.replicas,
     ...(replicas === current
       ? {}
       : { why: replicas > current ? `${largest.what} above target` : 'All metrics below target' }),

@@ -107,8 +107,12 @@ async function scaleTarget(
 ): Promise<Status> {
   const { key, clock, client, events, cache } = context;
   const rival = rivals.of({
-    ...{ autoscaler, scale, isJob: resource === (Job as unknown) },
-    ...{ autoscalers: cache(HorizontalPodAutoscaler), jobs: cache(Job), tasks: cache(Task) },
+    autoscaler,
+    scale,
+    isJob: resource === (Job as unknown),
+    autoscalers: cache(HorizontalPodAutoscaler),
+    jobs: cache(Job),
+    tasks: cache(Task),
   });
   if (rival) {
     events.record(autoscaler, { type: 'Warning', ...rival });

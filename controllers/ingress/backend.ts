@@ -4,8 +4,8 @@ import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { slicesOfFirstFamily } from '../../api/kinds/services/ip-families.ts';
 import { wakesAnnotation } from '../../api/kinds/services/service-labels.ts';
-import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
+import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import { canarySharesOf, weighted } from './canary-shares.ts';
 import type { Problem, Protocol, Server } from './routes.ts';
 

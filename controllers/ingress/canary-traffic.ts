@@ -46,7 +46,9 @@ function shareOf(job: Job): string | undefined {
   if (!isTryingOut(job) && !areLeft) return undefined;
   const first = firstIndex(job);
   return shareText({
-    ...{ tasks: spec.identity?.name ?? metadata.name, first, last: first + canary - 1 },
+    tasks: spec.identity?.name ?? metadata.name,
+    first,
+    last: first + canary - 1,
     percent: Number.parseInt(canaryTraffic, 10),
   });
 }

@@ -2,9 +2,10 @@
  * The job of the way in: a task with HAProxy and `gantry-ingress` on each node. It is made once and then left as people want it,
  * say with a node selector. Pure.
  */
-import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
+
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { apiAccessPath } from '../../api/kinds/names.ts';
+import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { proxyRequests } from '../../api/kinds/services/gateway-proxies.ts';
 import type { Draft } from '../../client/client.ts';

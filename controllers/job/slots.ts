@@ -83,7 +83,10 @@ export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Ret
   const failures = failuresOf(slot, policy);
   const awayFrom = slot.live.find(({ leaving }) => leaving)?.task.spec.nodeName;
   const action: CreateTask = {
-    ...{ type: 'create', index: slot.index, attempt, failures },
+    type: 'create',
+    index: slot.index,
+    attempt,
+    failures,
     ...(awayFrom === undefined ? {} : { awayFrom }),
   };
   const pausedFailures = failures - policy.freeFailures;

@@ -3,6 +3,7 @@
  * failures), so that two controllers that decide the same make the same task under the same name.
  */
 import { createHash } from 'node:crypto';
+import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { awayFrom, awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import {
@@ -13,7 +14,6 @@ import {
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
-import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';

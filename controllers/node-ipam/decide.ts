@@ -70,7 +70,8 @@ export function decideRanges(
     problems: [
       ...problems,
       ...strangers.map((node) => ({
-        ...{ node, reason: 'CIDRNotAvailable' },
+        node,
+        reason: 'CIDRNotAvailable',
         message: `the node has no address of the family of ${clusters.map(({ range }) => rangeText(range)).join(' or ')} (--cluster-cidr of the controllers)`,
       })),
     ],

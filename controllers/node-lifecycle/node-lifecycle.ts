@@ -5,12 +5,12 @@
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../../client/client.ts';
 import type { Informers } from '../../client/controller.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { actOnNode } from './act.ts';
 import { type ClusterView, decideNodes, type Memory, type NodeAction } from './decide.ts';
 import { defaultRates, type EvictionRates } from './zones.ts';

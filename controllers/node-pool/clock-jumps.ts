@@ -3,8 +3,8 @@
  * clock jumps, these times jump with it: no machine is given up early, and no provider is left alone for as long as the jump.
  */
 import type { NodePool } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { longestPauseMs } from './machine-step.ts';
 
 /** Less is a clock that is being adjusted. */

@@ -2,13 +2,14 @@
  * What a pool has, what it asks for next, and what is to be done about its machines. Pure: the status is to be written
  * first, so that whoever goes on after a crash knows of every machine that was ever asked for.
  */
-import { durationMs } from '../../lib/duration.ts';
+
 import { machinesLacking } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';
 import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { poolConditions } from './conditions.ts';
 import { isAwaited, isHeard, nextMachine, type Sight, secondsOnItsWay, type Terms } from './machine-step.ts';
@@ -53,7 +54,10 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     const isHeld = volumes.length > 0 && (isGone || isSilent || isToLeave || isSurplus);
     if (isHeld) keptForData.set(machine.id, keptFor(volumes));
     return {
-      ...{ node, isGone, isLost, isToLeave },
+      node,
+      isGone,
+      isLost,
+      isToLeave,
       holdsData: volumes.length > 0,
       answer: view.answerOf(machine),
       isCalled: view.isCalled(machine),

@@ -3,10 +3,11 @@
  * process has seen it, so that no clock that jumps takes a machine. While much of the cluster is not heard of, the network
  * is the likelier culprit, and nobody is given up (as in node-lifecycle/zones.ts).
  */
-import { durationMs } from '../../lib/duration.ts';
+
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { defaultRates, zoneStateOf } from '../node-lifecycle/zones.ts';
 

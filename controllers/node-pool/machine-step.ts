@@ -10,8 +10,8 @@
  */
 import type { Machine, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { backoffMs } from '../../lib/loop.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import { backoffMs } from '../../lib/loop.ts';
 
 /** How a call for a machine ended. */
 export type Answer = { ok: true; node?: string } | { ok: false; message: string };

@@ -1,7 +1,8 @@
 /** When there is something to decide about a pool though nothing has changed. Pure. */
-import { durationMs } from '../../lib/duration.ts';
+
 import { overdueAfterSeconds } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
+import { durationMs } from '../../lib/duration.ts';
 
 /** Evictions that were refused are asked for again, and nodes that are not heard of looked at. */
 const watchfulMs = 5_000;

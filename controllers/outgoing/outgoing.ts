@@ -15,9 +15,9 @@ import {
 } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
-import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Caches } from '../../client/controller.ts';
+import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.ts';
 import { listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {

@@ -7,8 +7,8 @@ import type { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { wordsOf } from '../node-pool/provider/request.ts';
 import { type Outgoing, portOf } from '../outgoing/outgoing.ts';
 import { askDns } from './ask-dns.ts';
@@ -73,7 +73,9 @@ async function askTcp(
   const target = outgoing.targetOf(host, port) ?? { address: host, port };
   await new Promise<void>((resolve, reject) => {
     const socket = connect({
-      ...{ host: target.address, port: target.port, signal },
+      host: target.address,
+      port: target.port,
+      signal,
       lookup: outgoing.lookupFor(port),
     });
     socket.once('connect', () => {
@@ -136,7 +138,9 @@ function getOnce(
     headers: { 'user-agent': 'gantry-probe', accept: '*/*', host: url.host },
     ...(target ? { hostname: target.address, port: target.port, servername: url.hostname } : {}),
     ...(caBundle === undefined ? {} : { ca: Buffer.from(caBundle, 'base64') }),
-    ...{ lookup: outgoing.lookupFor(portOf(url)), agent: false, signal },
+    lookup: outgoing.lookupFor(portOf(url)),
+    agent: false,
+    signal,
   };
   return new Promise((resolve, reject) => {
     const request = (isSecure ? secureRequest : plainRequest)(url, options, resolve);

@@ -2,13 +2,14 @@
  * Whether the cell will have room for a reservation at a time, and if not, when: by what nodes have and pools can fetch, who may be
  * displaced, and which tasks have a deadline. An upper bound, as affinity to other tasks is left out. Pure.
  */
+
+import { templateNode, templateResources } from '../../api/kinds/autoscaling/pool-template.ts';
 import { deadlineOf } from '../../api/kinds/jobs/job-state.ts';
-import { isWorthMachines, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { Taint } from '../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { matchesNodeTerms, tolerates } from '../../api/kinds/nodes/node-match.ts';
-import { templateNode, templateResources } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Job, Node, NodePool, Reservation, Task } from '../../api/kinds/resources.ts';
+import { isWorthMachines, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';

@@ -1,6 +1,7 @@
 /** What a job says of the size of its tasks. Pure. */
-import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+
 import { isSizedByUse, sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 import type { SizingPlan } from './decide.ts';

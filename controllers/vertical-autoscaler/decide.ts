@@ -7,9 +7,10 @@
  *
  * Invariant: no task gets less than it uses itself.
  */
-import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import { isSizedByUse, sizedResources, sizesOf, withSizes } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

@@ -4,15 +4,15 @@
  */
 import { type KindNames, names } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { ActionRequest } from '../../cluster/options.ts';
 import type { CommandContext, CommandFunction } from '../../cli/command.ts';
 import { deleteObjects } from '../../cli/commands/delete.ts';
+import { undo } from '../../cli/history/history.ts';
 import { rolloutPromote, rolloutRestart } from '../../cli/jobs/rollout.ts';
 import { scale } from '../../cli/jobs/scale.ts';
 import { cordon, uncordon } from '../../cli/nodes/cordon.ts';
 import { drain } from '../../cli/nodes/drain.ts';
 import { exitCodes, failureText } from '../../cli/output/failure.ts';
-import { undo } from '../../cli/history/history.ts';
+import type { ActionRequest } from '../../cluster/options.ts';
 
 interface Action {
   kind: Pick<KindNames, 'group' | 'plural'>;
@@ -35,20 +35,24 @@ const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
   job: {
     restart: { kind: names.Job, verb: 'patch', run: plain(rolloutRestart) },
     scale: {
-      ...{ kind: names.Job, verb: 'patch', subresource: 'scale' },
+      kind: names.Job,
+      verb: 'patch',
+      subresource: 'scale',
       run: (context, target, { replicas }) => scale(context, [target], { replicas: String(replicas) }),
     },
     promote: { kind: names.Job, verb: 'patch', run: plain(rolloutPromote) },
     undo: { kind: names.Job, verb: 'update', run: plain(undo) },
     delete: {
-      ...{ kind: names.Job, verb: 'delete' },
+      kind: names.Job,
+      verb: 'delete',
       run: (context, target) => deleteObjects(context, [target], { wait: false }),
     },
   },
   task: {
     shell: { kind: names.Task, verb: 'create', subresource: 'exec' },
     delete: {
-      ...{ kind: names.Task, verb: 'delete' },
+      kind: names.Task,
+      verb: 'delete',
       run: (context, target) => deleteObjects(context, [target], { wait: false }),
     },
   },
@@ -56,7 +60,8 @@ const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
     cordon: { kind: names.Node, verb: 'patch', run: plain(cordon) },
     uncordon: { kind: names.Node, verb: 'patch', run: plain(uncordon) },
     drain: {
-      ...{ kind: names.Node, verb: 'patch' },
+      kind: names.Node,
+      verb: 'patch',
       run: (context, target, { force }) => drain(context, [target], force ? { force } : {}),
     },
   },
@@ -71,14 +76,18 @@ export async function allowedActions(
   const [type = '', name = ''] = target.split('/');
   const allowed = Object.entries(actionsOf(type)).map(async ([action, { kind, verb, subresource }]) => {
     const attributes = {
-      ...{ verb, group: kind.group, resource: kind.plural, name },
+      verb,
+      group: kind.group,
+      resource: kind.plural,
+      name,
       ...(subresource === undefined ? {} : { subresource }),
       ...(namespace === undefined ? {} : { namespace }),
     };
     const review = (await client.raw('/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', {
       method: 'POST',
       body: {
-        ...{ apiVersion: 'authorization.k8s.io/v1', kind: 'SelfSubjectAccessReview' },
+        apiVersion: 'authorization.k8s.io/v1',
+        kind: 'SelfSubjectAccessReview',
         spec: { resourceAttributes: attributes },
       },
     })) as { status: { allowed: boolean } };
@@ -104,7 +113,8 @@ export async function runAction(
   const io = { out: tell, err: tell, isTerminal: false, colours: false };
   const own: CommandContext = {
     ...context,
-    ...{ io, signal },
+    io,
+    signal,
     session: async () => ({ ...session, namespace: namespace ?? session.namespace }),
   };
   try {

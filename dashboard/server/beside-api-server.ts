@@ -1,19 +1,19 @@
 /** The dashboard that an API server shows at `/ui`: for everybody with a token, and without credentials of its own (docs/design/0047). */
 import { rm } from 'node:fs/promises';
 import { PassThrough } from 'node:stream';
-import type { Clock } from '../../lib/clock.ts';
 import { commandContext, sessionWith } from '../../cli/context.ts';
-import { viewerIn } from './viewer.ts';
-import { providersOf } from '../../client/access/provider-login.ts';
-import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { providersOf } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import type { Viewer } from '../../cluster/options.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
 import { TokenDoor } from './token-door.ts';
+import { viewerIn } from './viewer.ts';
 
 export interface BesideOptions {
   /** `https://host:port` of the API server. */
@@ -32,7 +32,8 @@ export interface BesideOptions {
 export async function serveBesideApiServer(options: BesideOptions): Promise<HttpServer> {
   const { socket, files, signal, clock } = options;
   const nobody = async (): Promise<ClusterConfig> => ({
-    ...{ server: options.server, namespace: 'default' },
+    server: options.server,
+    namespace: 'default',
     ca: await options.ca(),
   });
   const door = new TokenDoor(async (token) => {
@@ -63,7 +64,9 @@ function viewerWith(config: ClusterConfig, { signal, clock }: BesideOptions): Pr
   const nothing = new PassThrough().end();
   const context = commandContext(
     {
-      ...{ signal, clock, env: {} },
+      signal,
+      clock,
+      env: {},
       io: { out: () => {}, err: () => {}, isTerminal: false, colours: false },
       stdin: async () => Buffer.alloc(0),
       terminal: processTerminal({ stdin: nothing, stdout: nothing, stderr: nothing }),

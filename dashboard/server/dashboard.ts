@@ -7,9 +7,9 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { type HttpServer, listenOn } from '../../client/transport/http-server.ts';
 import type { Output, Viewer } from '../../cluster/options.ts';
+import { systemClock } from '../../lib/clock.ts';
 import type { Door } from './door.ts';
 import { dashboardServer } from './routes.ts';
 

@@ -25,7 +25,11 @@ export async function happeningsOf(
   return shown.map((entry) => {
     const { time, kind, name, what, user, isWarning, uid, node, containers } = entry;
     return {
-      ...{ time, kind, name, what, details: changes.get(entry) ?? wordsOf(entry) },
+      time,
+      kind,
+      name,
+      what,
+      details: changes.get(entry) ?? wordsOf(entry),
       ...(entry.namespace === undefined ? {} : { namespace: entry.namespace }),
       ...(user === undefined ? {} : { user }),
       ...(isWarning ? { isWarning } : {}),

@@ -17,7 +17,8 @@ export function readAction(text: string): ActionRequest {
   if (replicas !== undefined && !isCount) throw invalid('replicas', 'want a whole number, 0 or more');
   if (force !== undefined && typeof force !== 'boolean') throw invalid('force', 'want true or false');
   return {
-    ...{ action, target },
+    action,
+    target,
     ...(namespace === undefined ? {} : { namespace }),
     ...(isCount ? { replicas: replicas as number } : {}),
     ...(force ? { force } : {}),

@@ -18,8 +18,6 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Output as CommandOutput } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import {
   endOf,
@@ -30,6 +28,8 @@ import {
   queryOf,
 } from '../../client/transport/http-server.ts';
 import type { About, Viewer } from '../../cluster/options.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Output as CommandOutput } from '../../lib/terminal/output.ts';
 import { whyQueued } from '../../operations/why/queue-why.ts';
 import { why } from '../../operations/why/what-if.ts';
 import { type Door, keyOf } from './door.ts';

@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { constants, gzip } from 'node:zlib';
-import type { Clock } from '../../lib/clock.ts';
 import type { HttpReply } from '../../client/transport/http-server.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 interface SharedAnswer {
   /** Changes with the text. */

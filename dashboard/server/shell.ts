@@ -6,17 +6,19 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { ShellPlace } from '../../cluster/options.ts';
+import { systemClock } from '../../lib/clock.ts';
 import type { Door } from './door.ts';
 
 const protocol = 'gantry.shell';
 const path = /^\/shell\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)$/;
 const webSockets = new WebSocketServer({
   ...socketOptions,
-  ...{ noServer: true, clientTracking: false, handleProtocols: () => protocol },
+  noServer: true,
+  clientTracking: false,
+  handleProtocols: () => protocol,
 });
 
 /** Never rejects: who is refused is told, and the socket closed. */

@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Viewer } from '../../cluster/options.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Admitted, Door } from './door.ts';
 
 interface Known {

@@ -1,14 +1,18 @@
 /** What the dashboard reads and does for one person: by the commands of this program, in that person's session. */
-import type { Viewer } from '../../cluster/options.ts';
+
 import type { CommandContext } from '../../cli/command.ts';
 import { openExec } from '../../cli/tasks/task-exec.ts';
+import type { Viewer } from '../../cluster/options.ts';
 import { allowedActions, runAction } from './actions.ts';
 import { happeningsOf } from './happenings.ts';
 
 /** The best that the container has. */
 const shell = {
   command: ['sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'],
-  ...{ stdin: true, tty: true, stdout: true, stderr: false },
+  stdin: true,
+  tty: true,
+  stdout: true,
+  stderr: false,
 };
 const dayMs = 86_400_000;
 

@@ -122,7 +122,9 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
     const choices = { ...(action === 'scale' ? { replicas: count } : {}), ...(force ? { force } : {}) };
     const add = (part: string): void => setSaid((before = '') => before + part);
     await askForText('/actions', add, {
-      ...{ method: 'POST', headers: { 'content-type': 'application/json' }, signal: leaving.signal },
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      signal: leaving.signal,
       body: JSON.stringify({ action, target, namespace, ...choices }),
     }).catch((error: Error) => add(`error: ${error.message}\n`));
     setBusy(false);

@@ -1,7 +1,8 @@
 /** What the pages show, as data. Pure. */
-import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
+import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';

@@ -19,8 +19,23 @@ const seldomMs = 20_000;
 const jobs = {
   everyMs,
   properties: [
-    ...['spec', 'type', 'replicas', 'scale', 'min', 'max', 'completions', 'parallelism', 'completionMode'],
-    ...['status', 'phase', 'nodes', 'readyReplicas', 'succeeded', 'running', 'pending', 'unknown'],
+    'spec',
+    'type',
+    'replicas',
+    'scale',
+    'min',
+    'max',
+    'completions',
+    'parallelism',
+    'completionMode',
+    'status',
+    'phase',
+    'nodes',
+    'readyReplicas',
+    'succeeded',
+    'running',
+    'pending',
+    'unknown',
   ],
 };
 const workflows = { everyMs: seldomMs, properties: ['spec', 'steps', 'after', 'status', 'phase'] };

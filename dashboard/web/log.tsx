@@ -23,7 +23,8 @@ export function Log({ path, containers, query = {} }: LogProps) {
   const word = useLater(typed, typingMs);
   const isGone = 'uid' in query;
   const parameters = new URLSearchParams({
-    ...{ container, ...query },
+    container,
+    ...query,
     ...(isGone ? {} : { follow: 'true', followRestarts: 'true' }),
     ...(word === '' ? { tailLines: firstLines } : { grep: word, tailLines: String(mostLines) }),
   });

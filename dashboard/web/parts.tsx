@@ -8,17 +8,20 @@ import type { Polled } from './polled.ts';
 
 /** What tells where a task belongs, where it is, and why it does not run. */
 export const taskProperties = [
-  ...['labels', frameworkLabel, 'spec', 'job', 'nodeName'],
-  ...[
-    'status',
-    'phase',
-    'message',
-    'pending',
-    'initContainerStatuses',
-    'containerStatuses',
-    'state',
-    'waiting',
-  ],
+  'labels',
+  frameworkLabel,
+  'spec',
+  'job',
+  'nodeName',
+
+  'status',
+  'phase',
+  'message',
+  'pending',
+  'initContainerStatuses',
+  'containerStatuses',
+  'state',
+  'waiting',
 ];
 
 /** With its namespace, and the way to its job or its framework. */

@@ -3,8 +3,8 @@
  * six connections for all pages of a site.
  */
 import { useEffect, useState } from 'preact/hooks';
-import { systemClock, type Timer } from '../../lib/clock.ts';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
+import { systemClock, type Timer } from '../../lib/clock.ts';
 import { ask } from './ask.ts';
 
 export interface Polled<T> {

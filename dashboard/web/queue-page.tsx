@@ -2,8 +2,8 @@
 import type { Queue } from '../../api/kinds/resources.ts';
 import { FullnessBar } from './bars.tsx';
 import { queueFullness } from './figures.ts';
-import { Answer } from './parts.tsx';
 import { Past } from './history/past.tsx';
+import { Answer } from './parts.tsx';
 import { usePolled } from './polled.ts';
 
 export function QueuePage({ name }: { name: string }) {

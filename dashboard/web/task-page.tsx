@@ -7,8 +7,8 @@ import { Actions } from './actions.tsx';
 import { addressOf } from './address.ts';
 import { Events } from './events.tsx';
 import { requestsText } from './figures.ts';
-import { Log } from './log.tsx';
 import { Past } from './history/past.tsx';
+import { Log } from './log.tsx';
 import { usePolled } from './polled.ts';
 import { containersOf } from './tasks.tsx';
 

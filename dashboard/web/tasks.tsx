@@ -7,10 +7,7 @@ import { Log } from './log.tsx';
 import { Listed, Table, taskProperties } from './parts.tsx';
 import { usePolledList } from './polled.ts';
 
-const properties = [
-  ...taskProperties,
-  ...['deletionTimestamp', 'containers', 'initContainers', 'restartCount'],
-];
+const properties = [...taskProperties, 'deletionTimestamp', 'containers', 'initContainers', 'restartCount'];
 
 export function Tasks({ path, labelSelector }: { path: string; labelSelector: string }) {
   const tasks = usePolledList<Task>(path, { labelSelector }, { properties });

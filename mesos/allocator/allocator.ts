@@ -4,8 +4,9 @@
  *
  * Invariant: what is offered of a node is never more than is free there, and no room is offered twice at a time.
  */
-import type { Clock } from '../../lib/clock.ts';
+
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { allocate } from './allocation.ts';
 import { FrameworkView, NodeView } from './cell-view.ts';

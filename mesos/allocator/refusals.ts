@@ -5,8 +5,9 @@
  * Who has refused twice comes after others from then on, until somebody has launched there: otherwise frameworks that have
  * least and want nothing would pass the room round among themselves for good.
  */
-import type { Clock } from '../../lib/clock.ts';
+
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { covers, type OfferedRoom } from './offered-room.ts';
 
 interface Refusal {

@@ -5,8 +5,8 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isLoopback } from '../../lib/ip-address.ts';
 import { LocalCallers } from '../../client/transport/local-caller.ts';
+import { isLoopback } from '../../lib/ip-address.ts';
 import { type MesosRequest, Refusal } from './answer.ts';
 
 export interface ListenAddress {

@@ -1,9 +1,9 @@
 /** Of which of Mesos' tasks in a task it is acknowledged that they have ended: the only thing that does not follow from its state. */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Batches } from './batches.ts';
 

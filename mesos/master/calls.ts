@@ -1,11 +1,11 @@
 /** What each call of a scheduler does. Session says which may run beside each other; their answers are out already. */
 import { Task } from '../../api/kinds/resources.ts';
 import { type ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { Filters, Operation, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { acceptOffers } from '../launching/accepted-offers.ts';
 import type { Launcher } from '../launching/launcher.ts';
 import { type Launch, launchesOf, tasksOf } from '../launching/launches.ts';
@@ -141,7 +141,9 @@ async function accept(
   const lost = failure === undefined ? [] : launches.filter(({ draft }) => usesReserved(draft));
   for (const { infos } of lost)
     tell(context, session, {
-      ...{ infos, state: dropped(session), reason: 'REASON_INVALID_OFFERS' },
+      infos,
+      state: dropped(session),
+      reason: 'REASON_INVALID_OFFERS',
       message: failure ?? '',
     });
   await launcher.launch(launches.filter((launch) => !lost.includes(launch)));
@@ -245,7 +247,8 @@ function dropped(session: Session): TaskState {
 function reconciling(context: CallContext) {
   const { cell, clock, launcher, updates } = context;
   return {
-    ...{ cell, clock },
+    cell,
+    clock,
     isLaunching: launcher.isOpen.bind(launcher),
     endOf: updates.untold.bind(updates),
   };

@@ -4,14 +4,14 @@
  */
 import { Framework, Node, Queue, Reservation, Task } from '../../api/kinds/resources.ts';
 import { nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
-import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
 import { keptIn, unusedRoom } from '../reservations/kept-room.ts';
 import { originOf } from '../tasks/origin.ts';
 import { trustedReservation, trustedTask } from './trusted-objects.ts';

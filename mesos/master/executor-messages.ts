@@ -1,8 +1,8 @@
 /** Hears what executors have to say to their schedulers, as long as these listen: a stream from the node of each. */
 import type { Task } from '../../api/kinds/resources.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { linesOf } from '../../client/transport/watch-stream.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { Cell } from './cell.ts';
 import { messagesPath } from './executor-calls.ts';

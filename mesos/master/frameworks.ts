@@ -5,10 +5,10 @@
 import { Framework } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { FrameworkInfo } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { RoleAccess } from '../http/acls.ts';
 import { frameworkName } from '../object-names.ts';
 import type { Cell } from './cell.ts';

@@ -5,8 +5,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { InverseOffer, Unavailability, Value } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { Cell } from './cell.ts';

@@ -5,12 +5,12 @@
 import { randomUUID } from 'node:crypto';
 import type { Framework, Task } from '../../api/kinds/resources.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import type { MasterInfo, SchedulerCall } from '../../client/mesos/messages.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Random } from '../../lib/random.ts';
-import type { Client } from '../../client/client.ts';
-import type { MasterInfo, SchedulerCall } from '../../client/mesos/messages.ts';
 import type { RoleAccess } from '../http/acls.ts';
 import { Launcher } from '../launching/launcher.ts';
 import { Reservations } from '../reservations/reservations.ts';
@@ -115,16 +115,14 @@ export class Master {
   get facts() {
     const { cell, client, clock, info } = this.#options;
     return {
-      ...{
-        cell,
-        client,
-        clock,
-        info,
-        offers: this.#context.offers,
-        inverseOffers: this.#context.inverseOffers,
-        reservations: this.#context.reservations,
-        startedMs: this.#startedMs,
-      },
+      cell,
+      client,
+      clock,
+      info,
+      offers: this.#context.offers,
+      inverseOffers: this.#context.inverseOffers,
+      reservations: this.#context.reservations,
+      startedMs: this.#startedMs,
       uptimeSeconds: (clock.now() - this.#startedMs) / 1000,
       /** Gives the way to take it back. */
       onStop: (act: () => void): (() => void) => {

@@ -4,10 +4,10 @@
  */
 import { Offer } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { type ObjectMeta, ownerReference } from '../../api/meta/object-meta.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { textOf } from '../port-ranges.ts';
 import { plainRoom } from '../reservations/reserved-room.ts';
 import type { OpenOffer } from './offers.ts';

@@ -5,11 +5,11 @@
 import { regionLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
-import type { Random } from '../../lib/random.ts';
 import type { Change } from '../../client/informer.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Random } from '../../lib/random.ts';
 import { Allocator } from '../allocator/allocator.ts';
 import type { OfferedNode, OfferedRoom } from '../allocator/offered-room.ts';
 import { maintenanceAnnotation } from '../maintenance.ts';

@@ -3,8 +3,8 @@
  * it is acknowledged; what was wrong, once. The next master knows none of them: what they did stands in its offers.
  */
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../lib/clock.ts';
 import type { OperationStatus, Value } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Session } from './session.ts';
 import { retry } from './updates.ts';
 

@@ -1,7 +1,7 @@
 /** What a scheduler hears when it asks how its tasks are. None of it has to be acknowledged. */
 import type { Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { TaskReference, TaskState, TaskStatus } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Cell } from './cell.ts';
 import type { Session } from './session.ts';
 import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';

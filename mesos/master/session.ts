@@ -1,8 +1,8 @@
 /** A scheduler that listens, and the calls it makes: each sees what those before it did, as far as it matters to it. */
 import type { Framework } from '../../api/kinds/resources.ts';
+import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 
 /** Events for one scheduler. What is sent after its end is dropped. */
 export interface EventStream {

@@ -3,11 +3,11 @@
  * acknowledged. What has ended and is acknowledged is noted on the task; everything else follows from its state.
  */
 import type { Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import type { Change } from '../../client/informer.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Acknowledgements, acknowledgedIn } from './acknowledged.ts';
 import type { Cell } from './cell.ts';

@@ -79,7 +79,9 @@ export function stateOf(master: MasterView): CellState {
       const tasks = cell.tasksOf(framework).flatMap(tasksOf);
       const own = open.filter(({ room }) => room.framework === uid);
       return {
-        ...{ framework, tasks, offers: own },
+        framework,
+        tasks,
+        offers: own,
         isConnected: master.speakerOf(uid).session !== undefined,
         used: sumOf(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
         offered: sumOf(own.map(({ room }) => room.amounts)),
@@ -123,7 +125,7 @@ export function tasksOf(object: Task): TaskState[] {
     const amounts = resourceAmounts(container?.resources?.requests);
     const executor = origin.executor ?? member.id;
     const isOver = isTerminal(object.status.phase);
-    return [{ ...{ member, framework, agent, role, executor, status, amounts, ports, isOver, object } }];
+    return [{ member, framework, agent, role, executor, status, amounts, ports, isOver, object }];
   });
 }
 

@@ -1,8 +1,8 @@
 /** The answer to an operator's SUBSCRIBE: the state of the cell, then what changes in it, as records. */
 import type { Framework } from '../../api/kinds/resources.ts';
-import type { Clock, Timer } from '../../lib/clock.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { frameworkInfo } from '../framework-message.ts';
 import type { AnswerStream, Connection } from '../http/answer.ts';
 import { stateOf, type TaskState, tasksOf } from './cell-state.ts';

@@ -64,7 +64,10 @@ function wholeState(master: MasterView): Json {
   const pid = `master@${info.hostname}:${info.port}`;
   return {
     ...versionInfo(master),
-    ...{ id: master.id, pid, hostname: info.hostname, cluster: 'gantry' },
+    id: master.id,
+    pid,
+    hostname: info.hostname,
+    cluster: 'gantry',
     start_time: startedMs / 1000,
     elected_time: startedMs / 1000,
     leader: pid,

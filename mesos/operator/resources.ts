@@ -25,7 +25,10 @@ export async function changeResources(
   const { free: amounts, ports } = roomOf(node, cell.tasksOn(agent), cell.unusedRoomOn(agent));
   const operation: Operation = {
     type,
-    ...{ reserve: { resources }, unreserve: { resources }, create: { volumes }, destroy: { volumes } },
+    reserve: { resources },
+    unreserve: { resources },
+    create: { volumes },
+    destroy: { volumes },
   };
   try {
     const asking = { principal: undefined };

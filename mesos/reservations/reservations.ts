@@ -6,9 +6,9 @@
  */
 import { PersistentVolumeClaim, Reservation } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Cell } from '../master/cell.ts';
 import { claimDraft } from '../tasks/claims.ts';
 import { isHeld, type KeptRoom, keptDraft, keptIn, keptName } from './kept-room.ts';

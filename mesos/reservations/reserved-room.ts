@@ -60,7 +60,8 @@ function plainReservation({
 }: ReservationInfo): ReservationInfo {
   const words = labels?.labels?.map(({ key, value }) => ({ key, ...(value === undefined ? {} : { value }) }));
   return {
-    ...{ type, role },
+    type,
+    role,
     ...(principal ? { principal } : {}),
     ...(words && words.length > 0 ? { labels: { labels: words } } : {}),
   };
@@ -98,7 +99,8 @@ function volumeName({ disk = {}, scalar }: Resource, reservations: ReservationIn
   const { container_path = '', mode = 'RW' } = volume ?? {};
   const kept = { persistence, volume: { container_path, mode } };
   return JSON.stringify({
-    ...{ is: 'volume', reservations },
+    is: 'volume',
+    reservations,
     volume: { disk: kept, mebibytes: scalar?.value ?? 0 },
   } satisfies Reserved);
 }

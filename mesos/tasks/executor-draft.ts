@@ -74,7 +74,11 @@ export function handedDraft(
   const { name, task_id, agent_id, resources = [], kill_policy, labels, discovery } = info;
   const draft = taskDraft(
     {
-      ...{ name, task_id, agent_id, resources, command: { value: 'true' } },
+      name,
+      task_id,
+      agent_id,
+      resources,
+      command: { value: 'true' },
       ...(kill_policy ? { kill_policy } : {}),
       ...(labels ? { labels } : {}),
       ...(discovery ? { discovery } : {}),
@@ -89,7 +93,8 @@ export function handedDraft(
     spec: {
       ...spec,
       containers: containers.map(({ name, command, resources, ports }) => ({
-        ...{ name, resources },
+        name,
+        resources,
         ...(command ? { command } : {}),
         ...(ports ? { ports } : {}),
       })),

@@ -4,8 +4,8 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Logger } from '../../lib/logger.ts';
 import { qualifiedNameError } from '../../api/meta/names.ts';
+import type { Logger } from '../../lib/logger.ts';
 
 export interface DeviceNode {
   /** In the container. */

@@ -1,10 +1,10 @@
 /** The pool of cores, where the agent's flags want one. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
-import type { Reserves } from '../node/allocatable.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
+import type { Reserves } from '../node/allocatable.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { CpuPool } from './cpu-pool.ts';
 import { machineCpus } from './machine-cpus.ts';

@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
 import { followFiles, rereadMs } from '../../api/meta/certificates/certificate.ts';
+import { renewCertificate } from '../../client/access/certificate-renewal.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Loop } from '../../lib/loop.ts';
-import { renewCertificate } from '../../client/access/certificate-renewal.ts';
 import { ownCertificates } from '../node/node-certificates.ts';
 import type { AgentContext } from '../node/node-setup.ts';
 import type { AgentServer } from '../server.ts';
@@ -33,7 +33,11 @@ export async function credentialLoops(
   if (apiAccess && caFile !== undefined)
     loops.push(
       followFiles({
-        ...{ name: 'ca', known, intervalMs: rereadMs, clock, logger },
+        name: 'ca',
+        known,
+        intervalMs: rereadMs,
+        clock,
+        logger,
         read: () => readFile(caFile, 'utf8'),
         onChange: (bundle) => apiAccess.trust(bundle),
       }),

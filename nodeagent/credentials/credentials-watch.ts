@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
   client: Client;

@@ -14,14 +14,14 @@ import {
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import type { Renewal } from '../../client/access/certificate-renewal.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
 import { requestCertificate } from '../../client/access/requested-certificate.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import type { CredentialsWatch } from './credentials-watch.ts';
 
@@ -82,7 +82,10 @@ function follow<T extends Rotation<string>>(
 ): Loop {
   let done: { step: string; isAwaited: boolean } | undefined;
   const loop = new Loop({
-    ...{ name: key, intervalMs, clock, logger },
+    name: key,
+    intervalMs,
+    clock,
+    logger,
     step: async (signal) => {
       const rotation = entryIn<T>(credentials.current, key);
       if (!rotation) return;

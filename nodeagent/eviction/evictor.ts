@@ -4,8 +4,8 @@
  * the disk was measured, however much is left.
  */
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';

@@ -1,6 +1,5 @@
 /** One executor as its agent sees it: where it calls, whether it listens, and since when it does not. */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../lib/clock.ts';
 import type {
   ExecutorCall,
   ExecutorEvent,
@@ -8,6 +7,7 @@ import type {
   FrameworkInfo,
 } from '../../client/mesos/messages.ts';
 import { isHeldBy } from '../../client/transport/socket-owner.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { processesIn } from '../cgroup/group-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';

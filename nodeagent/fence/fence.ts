@@ -12,10 +12,10 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { basename, join } from 'node:path';
 import { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { bootId } from '../node/machine.ts';
 import { type Deadline, deadlineSeconds, formatDeadline, hasPassed, parseDeadline } from './deadline.ts';
 import { ensureGuard } from './guard.ts';

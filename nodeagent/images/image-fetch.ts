@@ -7,8 +7,8 @@
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
 import { freeBytes, type MakeRoom, noSpace, requireSpace } from './disk-space.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';

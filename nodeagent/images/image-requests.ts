@@ -18,7 +18,6 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { asApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import {
   type HttpReply,
@@ -27,6 +26,7 @@ import {
   queryOf,
   sendAll,
 } from '../../client/transport/http-server.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { exportImage } from './archives/image-export.ts';
 import { type LoadOptions, loadImage } from './archives/image-load.ts';
 import type { ImageCollector } from './image-collector.ts';

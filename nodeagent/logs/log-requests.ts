@@ -5,9 +5,9 @@
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../lib/clock.ts';
 import { countOf, flagOf } from '../../api/meta/query-values.ts';
 import { endOf, type HttpReply, type HttpServer, queryOf } from '../../client/transport/http-server.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { type ContainerRecord, containerRecordOf, type TaskRecord } from '../task/task-record.ts';
 import type { Archive } from './archive/archive.ts';

@@ -4,9 +4,9 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { isMain } from '../task/task-order.ts';

@@ -4,12 +4,12 @@
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
 import { tryCommand } from '../command.ts';
 import { familyWords } from './ip-family.ts';
 import { useArguments } from './service-table.ts';

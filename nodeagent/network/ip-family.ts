@@ -25,19 +25,28 @@ export interface FamilyWords {
 
 export const wordsOf: Readonly<Record<Family, FamilyWords>> = {
   4: {
-    ...{ family: 4, nft: 'ip', element: 'ipv4_addr', option: '-4', conntrack: 'ipv4', iptables: 'iptables' },
-    ...{ bits: 32, icmp: { name: 'icmp', toPort: 240 }, multicast: '224.0.0.0/4', everywhere: '0.0.0.0/0' },
+    family: 4,
+    nft: 'ip',
+    element: 'ipv4_addr',
+    option: '-4',
+    conntrack: 'ipv4',
+    iptables: 'iptables',
+    bits: 32,
+    icmp: { name: 'icmp', toPort: 240 },
+    multicast: '224.0.0.0/4',
+    everywhere: '0.0.0.0/0',
   },
   6: {
-    ...{
-      family: 6,
-      nft: 'ip6',
-      element: 'ipv6_addr',
-      option: '-6',
-      conntrack: 'ipv6',
-      iptables: 'ip6tables',
-    },
-    ...{ bits: 128, icmp: { name: 'icmpv6', toPort: 400 }, multicast: 'ff00::/8', everywhere: '::/0' },
+    family: 6,
+    nft: 'ip6',
+    element: 'ipv6_addr',
+    option: '-6',
+    conntrack: 'ipv6',
+    iptables: 'ip6tables',
+    bits: 128,
+    icmp: { name: 'icmpv6', toPort: 400 },
+    multicast: 'ff00::/8',
+    everywhere: '::/0',
   },
 };
 

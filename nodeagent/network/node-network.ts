@@ -6,19 +6,19 @@ import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import { awaitsRange } from '../../api/kinds/nodes/node-ranges.ts';
 import type { Service } from '../../api/kinds/resources.ts';
-import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
+import type { Client } from '../../client/client.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
-import type { Client } from '../../client/client.ts';
 import { DnsServer } from '../dns/dns-server.ts';
 import { Forwarder, type Resolver } from '../dns/forwarder.ts';
 import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
-import { AnsweredAddresses } from './l2-announcer/answered-addresses.ts';
 import { familyWords } from './ip-family.ts';
+import { AnsweredAddresses } from './l2-announcer/answered-addresses.ts';
 import { NodePolicies, type NodePoliciesOptions } from './policies/node-policies.ts';
 import type { RouteMode } from './routes/decide-routes.ts';
 import { NodeRoutes } from './routes/node-routes.ts';
@@ -88,8 +88,14 @@ export class NodeNetwork {
       const mode = options.routes ?? 'auto';
       this.#routes = addresses.map((address) => new NodeRoutes({ ranges, address, mode, logger, clock }));
       this.policies = new NodePolicies({
-        ...{ client, services: this.data, tasks: options.tasks, nodeAddresses: addresses, taskRanges },
-        ...{ directory, logger, clock },
+        client,
+        services: this.data,
+        tasks: options.tasks,
+        nodeAddresses: addresses,
+        taskRanges,
+        directory,
+        logger,
+        clock,
       });
     }
     if (options.serviceProxy === 'nft') {

@@ -10,13 +10,13 @@ import { systemNamespace } from '../../api/kinds/names.ts';
 import { peersLabel } from '../../api/kinds/networking/policies/peer-groups.ts';
 import { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import type { Client } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
+import { ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { Client } from '../../client/client.ts';
-import { Informer } from '../../client/informer.ts';
-import { ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
 import type { ServiceNames } from '../dns/zone.ts';
 
 export interface ServiceDataOptions {

@@ -8,16 +8,16 @@ import type { Service } from '../../api/kinds/resources.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
 import { isExternal } from '../../api/kinds/services/node-ports.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
+import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { Client } from '../../client/client.ts';
 import { runCommand, tryCommand } from '../command.ts';
-import { HealthDoors } from './l2-announcer/health-doors.ts';
 import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
 import { type FamilyWords, familyWords, ofFamily } from './ip-family.ts';
 import { type KeptTargets, keptTargets, keptWays, wrongWays } from './kept-ways.ts';
+import { HealthDoors } from './l2-announcer/health-doors.ts';
 import type { ServiceData } from './service-data.ts';
 import { ensureServiceRoute } from './service-route.ts';
 import { knownIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
@@ -67,7 +67,9 @@ export class ServiceProxy {
     this.#options = options;
     this.#tables = nodeAddresses.map((nodeAddress) => ({
       ...familyWords(nodeAddress),
-      ...{ nodeAddress, keptTargets: { UDP: new Map(), TCP: new Map() }, known: undefined },
+      nodeAddress,
+      keptTargets: { UDP: new Map(), TCP: new Map() },
+      known: undefined,
     }));
     this.#demand = new Demand({ client, clock, logger });
     const demand = (jobs: readonly string[]) => this.#demand.tell(jobs);

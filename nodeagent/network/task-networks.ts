@@ -304,7 +304,8 @@ function ownSettings(families: readonly Family[]): string[] {
     ? ['addr_gen_mode=1', 'accept_dad=0', 'accept_ra=0', 'autoconf=0']
     : ['disable_ipv6=1'];
   return [
-    ...['net.ipv4.ip_unprivileged_port_start=0', 'net.ipv4.ping_group_range=0 2147483647'],
+    'net.ipv4.ip_unprivileged_port_start=0',
+    'net.ipv4.ping_group_range=0 2147483647',
     ...ipv6.map((setting) => `net.ipv6.conf.default.${setting}`),
   ];
 }
@@ -346,7 +347,9 @@ async function removeMasquerading(uid: string): Promise<void> {
 }
 
 const forwardRules = ['--in-interface', '--out-interface'].map((interfaceOf) => [
-  ...['FORWARD', interfaceOf, taskBridge],
+  'FORWARD',
+  interfaceOf,
+  taskBridge,
   ...['--jump', 'ACCEPT'],
 ]);
 

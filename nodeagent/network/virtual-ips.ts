@@ -141,7 +141,12 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
       const near = targetsOf(slices, { ...wanted, isNear: ({ nodeName }) => nodeName === node });
       const isRestricted = loadBalancerSourceRanges.length > 0 && balanced.includes(address);
       return {
-        ...{ address, protocol, port, targets, ...waking, fromNode: true },
+        address,
+        protocol,
+        port,
+        targets,
+        ...waking,
+        fromNode: true,
         ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
         ...(externalTrafficPolicy === 'Local' ? { outside: near } : {}),
         ...(isRestricted ? { sources: sourcesOf(address) } : {}),

@@ -59,8 +59,11 @@ export class Waker {
 
   constructor(options: WakerOptions) {
     this.#options = {
-      ...{ holdMs: 120_000, unheardMs: 3_000, maxHeld: 1_000 },
-      ...{ random: systemRandom, isAllowed: () => true },
+      holdMs: 120_000,
+      unheardMs: 3_000,
+      maxHeld: 1_000,
+      random: systemRandom,
+      isAllowed: () => true,
       ...options,
     };
   }

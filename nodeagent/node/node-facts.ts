@@ -1,13 +1,13 @@
 /** What the tasks of a node need to know of it: where things are, and who hands out what. */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
+import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
+import type { DevicePool } from '../cpus-and-devices/device-pool.ts';
 import type { TaskResolution } from '../dns/resolv-conf.ts';
 import type { Fence } from '../fence/fence.ts';
 import type { KeptLogs } from '../logs/kept-logs.ts';
 import type { NodePolicies } from '../network/policies/node-policies.ts';
 import type { TaskNetworks } from '../network/task-networks.ts';
-import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
-import type { DevicePool } from '../cpus-and-devices/device-pool.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import type { ClaimDirectories } from '../volumes/claim-directories.ts';

@@ -13,11 +13,11 @@ import {
   linksAnnotation,
 } from '../../api/kinds/services/load-balancer.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { microTimestamp } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { microTimestamp } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
 import type { AnsweredAddresses } from '../network/l2-announcer/answered-addresses.ts';
 
 export interface NodeLeaseOptions {

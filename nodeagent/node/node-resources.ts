@@ -5,9 +5,8 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
-import { allocatable, tasksLimits } from './allocatable.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
 import { Evictor } from '../eviction/evictor.ts';
 import { observe } from '../eviction/observations.ts';
@@ -20,6 +19,7 @@ import { PlainUsage } from '../stats/plain-usage.ts';
 import { type TaskDirectories, UsageSampler, type UsageSamplerOptions } from '../stats/usage-sampler.ts';
 import type { Eviction, TaskRecord } from '../task/task-record.ts';
 import { taskDirectory, taskVolumeDirectory, volumeDirectoryIn } from '../volumes/task-directory.ts';
+import { allocatable, tasksLimits } from './allocatable.ts';
 
 export interface NodeResourcesOptions {
   flags: Pick<

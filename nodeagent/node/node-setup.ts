@@ -3,30 +3,26 @@
  * the guard of AtMostOnce tasks. Made once, when the agent starts.
  */
 import { mkdir } from 'node:fs/promises';
-import { systemClock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { HttpClient } from '../../client/http-client.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { diskDeviceOf } from '../cgroup/disk-device.ts';
+import { readDevices } from '../cpus-and-devices/cdi-spec.ts';
+import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
+import { DevicePool } from '../cpus-and-devices/device-pool.ts';
+import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
 import { automatic } from '../flag-values.ts';
 import type { AgentFlags } from '../flags.ts';
 import { KeptLogs } from '../logs/kept-logs.ts';
-import { bootId, diskCapacity, machineCapacity } from './machine.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import { bandwidthCapacity } from '../network/link-speed.ts';
 import { NodeNetwork } from '../network/node-network.ts';
 import { claimNetwork } from '../network/remove-network.ts';
 import { linkMtu } from '../network/routes/node-routes.ts';
 import { TaskNetworks } from '../network/task-networks.ts';
-import type { ServingCertificate } from './node-certificates.ts';
-import type { AgentPrograms, NodeFacts } from './node-facts.ts';
-import { readDevices } from '../cpus-and-devices/cdi-spec.ts';
-import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
-import { DevicePool } from '../cpus-and-devices/device-pool.ts';
-import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
-import { type Preflight, preflight } from './preflight.ts';
 import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -35,6 +31,10 @@ import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
+import { bootId, diskCapacity, machineCapacity } from './machine.ts';
+import type { ServingCertificate } from './node-certificates.ts';
+import type { AgentPrograms, NodeFacts } from './node-facts.ts';
+import { type Preflight, preflight } from './preflight.ts';
 
 /** What every part of the agent's process is made from. */
 export interface AgentContext {
@@ -139,7 +139,9 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     secondAddress,
     logDirectory,
     keptLogs: new KeptLogs({
-      ...{ logDirectory, clock, logger },
+      logDirectory,
+      clock,
+      logger,
       keepMs: flags.keepLogsMs,
       keepBytes: flags.keepLogsBytes,
       areCopied: flags.logArchive !== undefined || flags.logExport !== undefined,

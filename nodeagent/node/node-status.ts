@@ -7,9 +7,9 @@ import { conditionOf, type NewCondition, withCondition } from '../../api/meta/co
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Image } from '../images/image-store.ts';
-import { architecture, operatingSystem } from './machine.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import type { DriverName } from '../runtime/runtime.ts';
+import { architecture, operatingSystem } from './machine.ts';
 
 /** What does not change while the agent lives. */
 export interface NodeIdentity {

@@ -6,11 +6,11 @@
  */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { Client } from '../../client/client.ts';
-import { Informer } from '../../client/informer.ts';
 import {
   changedStatus,
   missingMarks,

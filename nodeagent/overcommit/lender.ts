@@ -8,14 +8,14 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { lentNames, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { usualCaution, usualFading } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Task } from '../../api/kinds/resources.ts';
+import { lentNames, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
 import { type Amounts, quantities } from '../stats/usage-window.ts';

@@ -1,9 +1,10 @@
 /** What simulated nodes lend: nothing runs there, so production is taken to use a third of what it requests, and never more. */
-import { ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
-import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
+
 import { forecastOf, usualCaution } from '../../api/kinds/autoscaling/usage-forecast.ts';
+import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
+import { ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

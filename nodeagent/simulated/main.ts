@@ -1,10 +1,10 @@
 /** The process behind simulated nodes. */
 import { Command } from 'commander';
-import { processLogger } from '../../lib/process-logger.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
-import { runProcess, terminated } from '../../lib/process-life.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
+import { runProcess, terminated } from '../../lib/process-life.ts';
+import { processLogger } from '../../lib/process-logger.ts';
 import { simulatedLending } from './lending.ts';
 import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
 

@@ -47,7 +47,9 @@ export function psRows(text: string): ProcessRow[] {
     const [days, clock = ''] = time.includes('-') ? time.split('-') : ['0', time];
     const seconds = clock.split(':').reduce((sum, part) => sum * 60 + Number(part), 0);
     return {
-      ...{ pid, parent, group },
+      pid,
+      parent,
+      group,
       cpuNanos: Math.round((Number(days) * 86_400 + seconds) * nanosPerSecond),
       memoryBytes: kilobytes * 1024,
     };

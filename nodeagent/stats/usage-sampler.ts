@@ -6,10 +6,10 @@
  *   counters → UsageWindow → /stats/summary, metrics, task status.usage, eviction
  */
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';

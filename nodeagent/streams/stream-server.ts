@@ -13,8 +13,6 @@ import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
-import { type Clock, systemClock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { socketOptions, streamProtocols } from '../../api/meta/streams/stream-channels.ts';
 import {
   agreedProtocol,
@@ -24,6 +22,8 @@ import {
   refusalText,
 } from '../../api/meta/streams/stream-requests.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import { logSource } from '../logs/log-source.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { containerSpec, containerRecordOf as recordOf, type TaskRecord } from '../task/task-record.ts';

@@ -2,9 +2,10 @@
  * What a running container gets besides running: its postStart hook, its probes, new resources, a network that is
  * whole, and before its end its preStop hook. Part of the runner's turn: it changes the record only while `attend` or `prepareEnd` runs.
  */
+
+import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { Happening } from '../../client/event-recorder.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
 import type { NodeFacts } from '../node/node-facts.ts';

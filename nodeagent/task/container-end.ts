@@ -2,8 +2,9 @@
  * The end of a container: the signals that bring it about, and what is done about one that has ended. Part of the
  * runner's turn: it changes the record only while one of its methods runs.
  */
-import type { Clock } from '../../lib/clock.ts';
+
 import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { forgetLastWords, lastWords } from '../hooks/termination.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';

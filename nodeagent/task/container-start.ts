@@ -7,8 +7,8 @@
  */
 import { stopSignal } from '../../api/kinds/tasks/linux-names.ts';
 import { messageOf } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import type { Postponement, Start } from '../hooks/hook.ts';
 import { prepare } from '../hooks/start-hooks.ts';

@@ -3,8 +3,9 @@
  * its volumes may be in. If one was lost while no agent looked, what still runs ends, and the task begins anew with its
  * init containers, as kubelet does when a sandbox is lost.
  */
-import type { Clock } from '../../lib/clock.ts';
+
 import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { beginAnew } from './task-order.ts';
 import { isOver, type Loss, liveCid, type TaskRecord } from './task-record.ts';

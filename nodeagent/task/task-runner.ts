@@ -6,11 +6,11 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
+import type { Happening } from '../../client/event-recorder.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { Happening } from '../../client/event-recorder.ts';
 import { removeTaskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import type { ImagePuller } from '../images/image-puller.ts';

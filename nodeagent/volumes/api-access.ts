@@ -14,8 +14,8 @@ import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Cgroups } from '../cgroup/control-groups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 

@@ -4,8 +4,8 @@
  */
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { answerInTime } from './answer-in-time.ts';
 
 export type ConfigKind = 'configMap' | 'secret';

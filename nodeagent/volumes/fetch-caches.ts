@@ -5,8 +5,8 @@
 import { chmod, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Namespace, Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { answerInTime } from './answer-in-time.ts';
 import { removeFiles } from './task-directory.ts';
 

@@ -2,8 +2,8 @@
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { ofKind } from '../objects/resource-names.ts';
 import type { Manifest } from './manifest.ts';

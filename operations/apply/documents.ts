@@ -18,8 +18,8 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { decodeText } from '../../lib/text-encoding.ts';
 import { isTextElsewhere, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';
 
 const maxBytes = 10 * 1024 * 1024;

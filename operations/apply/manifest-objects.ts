@@ -4,10 +4,10 @@
  */
 import { ApiError, asApiError, type Cause } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import type { GlobalOptions, Session } from '../../cli/session.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { shownName, shownType } from '../objects/resource-names.ts';
 import { checkName } from '../objects/target.ts';
-import type { GlobalOptions, Session } from '../../cli/session.ts';
 import { definedKind } from './defined-kinds.ts';
 import { DocumentedTypes } from './documented-types.ts';
 import type { Manifest } from './manifest.ts';

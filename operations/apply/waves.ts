@@ -2,9 +2,10 @@
  * Many objects in waves: those of one wave can be written at once, as no answer depends on another of them. Objects that
  * others are checked against (namespaces, definitions, classes, roles, accounts) are written before what follows them.
  */
+
+import { exitCodes, severalReported, type Words } from '../../cli/output/failure.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import type { ApiResource } from '../objects/discovery.ts';
-import { exitCodes, severalReported, type Words } from '../../cli/output/failure.ts';
 
 /** How many are written at once. */
 export const atOnce = 16;

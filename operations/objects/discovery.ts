@@ -5,8 +5,8 @@
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { type ApiResource, ofKind, resourcesNamed, unknownKind, unknownResource } from './resource-names.ts';
 
 export type { ApiResource };

@@ -5,9 +5,9 @@
 
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface WaitOptions {
   clock: Clock;

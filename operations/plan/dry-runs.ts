@@ -5,9 +5,9 @@
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client, Draft } from '../../client/client.ts';
 import { type Applied, applyTogether } from '../apply/apply-objects.ts';
 import { placedError, type WantedObject } from '../apply/manifest-objects.ts';
-import type { Client, Draft } from '../../client/client.ts';
 import type { LiveCell } from '../live-cell.ts';
 
 type Json = Record<string, unknown>;

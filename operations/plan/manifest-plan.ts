@@ -32,17 +32,16 @@ import {
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
-import type { Applied } from '../apply/apply-objects.ts';
-import type { WantedObject } from '../apply/manifest-objects.ts';
-import type { Output } from '../../lib/terminal/output.ts';
 import type { Client } from '../../client/client.ts';
 import { jobNameAt } from '../../controllers/cron-job/decide.ts';
 import { jobNameOf } from '../../controllers/workflow/decide.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
-import { DryRuns } from './dry-runs.ts';
+import type { Applied } from '../apply/apply-objects.ts';
+import type { WantedObject } from '../apply/manifest-objects.ts';
 import {
   type LiveCell,
   profileOfScheduler,
@@ -50,6 +49,7 @@ import {
   readNamespaces,
   waitingTasks,
 } from '../live-cell.ts';
+import { DryRuns } from './dry-runs.ts';
 import { plannedAsData, planTable, troubles } from './plan-view.ts';
 import { claimsToCome } from './planned-claims.ts';
 import {

@@ -5,8 +5,8 @@
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
-import { outsideQueue, waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
+import { outsideQueue, waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -16,8 +16,8 @@ import { taskName } from '../../controllers/job/plan.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
 import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
-import type { DryRuns } from './dry-runs.ts';
 import { readQueueView } from '../why/queue-view.ts';
+import type { DryRuns } from './dry-runs.ts';
 
 /** What applying one object would do to tasks. */
 export interface TaskChange {

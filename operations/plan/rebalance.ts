@@ -6,19 +6,19 @@ import { isLeaving, placeKeyOf, whyNoStandIn } from '../../api/kinds/disruptions
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import type { Client } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import {
   type Move,
   type ObjectiveName,
   planMoves,
   type RebalanceOptions,
 } from '../../scheduler/rebalance/rebalance.ts';
-import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
 
 export interface RebalanceRequest extends ProfileFlags {

@@ -2,9 +2,9 @@
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { seededRandom } from '../../lib/random.ts';
-import type { Client } from '../../client/client.ts';
 import { failures } from './chosen-load.ts';
 
 interface Failing {

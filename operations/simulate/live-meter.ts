@@ -1,8 +1,8 @@
 /** What a cluster does with the tasks of a trace, as its watches tell: how long they wait, and what the nodes come to. */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import type { Clock } from '../../lib/clock.ts';
 import type { Change } from '../../client/informer.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { quantile } from '../../scheduler/sim/quantile.ts';
 
 export interface LiveSummary {
@@ -79,7 +79,9 @@ export class LiveMeter {
     const waits = this.#waitsMs.map((ms) => Math.round(ms / 10) / 100).sort((left, right) => left - right);
     const { now: _now, ...nodes } = this.#nodes;
     return {
-      ...{ tasks: this.#tasks, placed: waits.length, endedEarly: this.#endedEarly.size },
+      tasks: this.#tasks,
+      placed: waits.length,
+      endedEarly: this.#endedEarly.size,
       waitingSeconds: { p50: quantile(waits, 0.5), p95: quantile(waits, 0.95), max: quantile(waits, 1) },
       nodes,
       machineHours: (this.#machineMs * speed) / 3_600_000,

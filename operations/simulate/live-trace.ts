@@ -4,21 +4,22 @@
  *
  * Invariant: it begins only where no node is real, and takes away what it has made, also when it is interrupted.
  */
-import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
+
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Namespace, Node, NodePool, Task } from '../../api/kinds/resources.ts';
+import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Client, Draft, Write } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import type { Client, Draft, Write } from '../../client/client.ts';
-import { Informer } from '../../client/informer.ts';
 import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
+import { readTextFile } from '../text-file.ts';
 import { chosenLoad, type LoadChoice } from './chosen-load.ts';
 import { failMachines } from './live-failures.ts';
 import { LiveMeter, type LiveSummary } from './live-meter.ts';
-import { readTextFile } from '../text-file.ts';
 
 export interface LiveTraceOptions extends LoadChoice {
   client: Client;

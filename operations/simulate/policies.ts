@@ -14,6 +14,7 @@ import {
   studyPolicies,
 } from '../../scheduler/sim/elastic/policy-study.ts';
 import { parseNodes, refuseUnknownAmounts, type SimTask } from '../../scheduler/sim/trace.ts';
+import { readTextFile } from '../text-file.ts';
 import {
   chosenLoad,
   failures,
@@ -22,7 +23,6 @@ import {
   type NamedLoad,
   usualHours,
 } from './chosen-load.ts';
-import { readTextFile } from '../text-file.ts';
 
 /** With neither a trace nor a load: all made-up loads, and the mixed one again with machines that fail. */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {

@@ -6,9 +6,9 @@
 import { basename } from 'node:path';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import type { Client } from '../../client/client.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import type { Client } from '../../client/client.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { samplesAsCsv, samplesAsSvg } from '../../scheduler/sim/chart.ts';

@@ -1,9 +1,9 @@
 /** `gantry why nodepool/NAME`: why the pool has as many machines as it has, and what keeps it from what it is to have. */
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import { NodePool } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
 import type { CommandContext } from '../../cli/command.ts';
 import { machineRows } from '../../cli/describe/node-pool.ts';
+import type { Client } from '../../client/client.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 
 export async function whyPool(

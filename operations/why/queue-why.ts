@@ -2,10 +2,10 @@
 import { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { whyWaiting } from '../../controllers/queue/why-waiting.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { ifReadable } from '../live-cell.ts';
 import { readQueueView } from './queue-view.ts';
 

@@ -3,8 +3,8 @@ import { acceptedCondition } from '../../api/kinds/reservations/reservation-unit
 import { Reservation } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Client, ObjectKey } from '../../client/client.ts';
 import type { CommandContext } from '../../cli/command.ts';
+import type { Client, ObjectKey } from '../../client/client.ts';
 
 export async function whyReservation(
   { client, key, json }: { client: Client; key: ObjectKey; json: boolean },

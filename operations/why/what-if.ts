@@ -3,17 +3,18 @@
  * client, lets the pure part answer, prints the answer.
  */
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { queueGate } from '../../api/kinds/scheduling/queued-task.ts';
 import { frameworkScheduler, systemNamespace } from '../../api/kinds/names.ts';
 import { Lease, NodePool, Task } from '../../api/kinds/resources.ts';
+import { queueGate } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { masterLease } from '../../client/framework/master-address.ts';
+import { isHeld } from '../../cluster/control-plane-status.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Output } from '../../lib/terminal/output.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import type { RankedNode } from '../../scheduler/core/schedule.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { leaseNameOf, movesAfterMs } from '../../scheduler/scheduler.ts';
@@ -30,9 +31,8 @@ import { type CellCopy, type PlannedTask, planTasks } from '../../scheduler/what
 import { whyNoMachine } from '../../scheduler/what-if/pool-why.ts';
 import { whyNoUnit } from '../../scheduler/what-if/reservation-ideas.ts';
 import { type Why, whyPending } from '../../scheduler/what-if/why.ts';
-import { isHeld } from '../../cluster/control-plane-status.ts';
-import { whyLeaving } from './leaving-why.ts';
 import { ifReadable, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
+import { whyLeaving } from './leaving-why.ts';
 
 export interface WhyOptions extends ProfileFlags {
   client: Client;

@@ -13,10 +13,10 @@ import type { ClusterState } from '../cluster-state.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Preemption } from '../core/preemption-index.ts';
-import { roomByEnds } from './ending-room.ts';
-import { isLeftAlone } from '../rebalance/movable.ts';
 import type { PlacedTask } from '../placed-task.ts';
 import type { QueuedTask, SchedulingQueue } from '../queue.ts';
+import { isLeftAlone } from '../rebalance/movable.ts';
+import { roomByEnds } from './ending-room.ts';
 
 /** After a search in vain, the next for such tasks. */
 const restMs = 60_000;

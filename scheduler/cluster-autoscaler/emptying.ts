@@ -3,14 +3,15 @@
  * others, all of them, within their budgets. Each that is found counts as gone for the next one, so all of them can
  * go together.
  */
-import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
+
 import type { Task } from '../../api/kinds/resources.ts';
+import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { isTied } from '../core/class-index.ts';
-import { isLeftAlone } from '../rebalance/movable.ts';
 import { unbound } from '../placed-task.ts';
+import { isLeftAlone } from '../rebalance/movable.ts';
 import type { CellFork } from './cell-fork.ts';
 import type { Trial } from './trial.ts';
 

@@ -10,14 +10,14 @@
 import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import type { Change, Informer } from '../../client/informer.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
+import type { Random } from '../../lib/random.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
 import { CellFork } from './cell-fork.ts';

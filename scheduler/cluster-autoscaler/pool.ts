@@ -1,8 +1,9 @@
 /** Pools of machines as they are decided on: what their owner allows, and what there is. */
-import { durationMs } from '../../lib/duration.ts';
-import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
+
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
+import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
+import { durationMs } from '../../lib/duration.ts';
 import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 
 export interface Pool {

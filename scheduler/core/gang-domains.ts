@@ -3,9 +3,9 @@
  * An upper bound: whether the tasks really fit is for the filters to say. Pure.
  */
 
-import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import { selectsItself } from './cell/task-identity.ts';

@@ -1,11 +1,11 @@
 /** Decides on the groups after each call: what is idle, what is short, and when each was decided on last. */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
+import { growthFor } from '../cluster-autoscaler/growth.ts';
+import { Trial } from '../cluster-autoscaler/trial.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
-import { growthFor } from '../cluster-autoscaler/growth.ts';
-import { Trial } from '../cluster-autoscaler/trial.ts';
 import { cooldownMs, decideGroup, isOfGroup, type NodeGroup, type ScalingDecision } from './node-groups.ts';
 import { factsOfMachine, type OfferedNodes, portCount } from './offered-nodes.ts';
 

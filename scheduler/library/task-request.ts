@@ -2,8 +2,8 @@
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../api/kinds/tasks/task-spec.ts';
-import { JsonMemo } from '../../lib/memo.ts';
 import type { Quantities } from '../../client/framework/offer.ts';
+import { JsonMemo } from '../../lib/memo.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { portCount } from './offered-nodes.ts';
 

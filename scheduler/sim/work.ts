@@ -5,8 +5,8 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { Heap } from '../heap.ts';
 import { unbound } from '../placed-task.ts';

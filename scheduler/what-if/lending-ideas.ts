@@ -1,6 +1,7 @@
 /** Ideas about lent room: that nodes lend more of what production reserves there, or that the task would take what they lend. */
-import { mayBorrow, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+
 import type { Node, Task } from '../../api/kinds/resources.ts';
+import { mayBorrow, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import {

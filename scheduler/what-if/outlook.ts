@@ -5,10 +5,10 @@
 import { isFinished, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
-import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
 import { soonestEnds } from '../backfill/ending-room.ts';
 import { roomByMoves } from '../backfill/moving-room.ts';
+import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
+import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
 import type { PlacedTask } from '../placed-task.ts';
 import { fewNames } from './few-names.ts';
 import type { ForkedCell } from './forked-cell.ts';

@@ -1,8 +1,9 @@
 /** What the pools of machines can do for a task that fits nowhere: one is on its way, one could be fetched, or none would help. */
-import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
+
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
+import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import { outageOf } from '../cluster-autoscaler/pool.ts';
 import { fewNames } from './few-names.ts';
 import { ForkedCell } from './forked-cell.ts';

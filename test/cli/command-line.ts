@@ -2,9 +2,7 @@
 
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
-import { Discovery } from '../../operations/objects/discovery.ts';
 import { runProgram } from '../../cli/program.ts';
-import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { Client } from '../../client/client.ts';
 import {
   onClock,
@@ -12,6 +10,8 @@ import {
   type TestClusterOptions,
   testCluster,
 } from '../../cluster/testing/test-cluster.ts';
+import { processTerminal } from '../../lib/terminal/terminal.ts';
+import { Discovery } from '../../operations/objects/discovery.ts';
 
 export interface Ran {
   code: number;

@@ -3,18 +3,18 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { issuerOfFlags } from '../../api/server/access/issuers/issuer-config.ts';
 import { TokenIssuers } from '../../api/server/access/issuers/token-issuers.ts';
 import { commandTable } from '../../cli/command-table.ts';
 import { openSession } from '../../cli/context.ts';
 import { runProgram } from '../../cli/program.ts';
-import { processTerminal } from '../../lib/terminal/terminal.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { connect } from '../../client/http-client.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { TestServer } from '../api/server/test-server.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { testAuthority } from '../kit/test-authority.ts';
@@ -34,15 +34,20 @@ beforeAll(async () => {
   provider = started;
   const config = issuerOfFlags(
     {
-      ...{ oidcIssuerUrl: provider.url, oidcClientId: clientId, oidcSigningAlgs: 'RS256' },
-      ...{ oidcUsernameClaim: 'sub', oidcUsernamePrefix: '-', oidcGroupsClaim: 'groups' },
+      oidcIssuerUrl: provider.url,
+      oidcClientId: clientId,
+      oidcSigningAlgs: 'RS256',
+      oidcUsernameClaim: 'sub',
+      oidcUsernamePrefix: '-',
+      oidcGroupsClaim: 'groups',
     },
     provider.ca,
   );
   const issuers = new TokenIssuers([config!], { clock: systemClock, logger: silentLogger });
   server = await TestServer.start({ issuers });
   const { port } = await server.server.listen({
-    ...{ addresses: ['127.0.0.1'], port: 0 },
+    addresses: ['127.0.0.1'],
+    port: 0,
     tls: { cert: serving.certPem, key: serving.keyPem, clientCa: authority.certPem },
   });
   cluster = { server: `https://127.0.0.1:${port}`, ca: authority.certPem, namespace: 'default' };

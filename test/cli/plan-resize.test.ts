@@ -45,7 +45,11 @@ beforeAll(async () => {
     { cpu: '1', memory: '1Gi' },
     { cpu: '310m', memory: '512Mi' },
     {
-      ...{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'shop', uid: 'some', controller: true },
+      apiVersion: 'apps/v1',
+      kind: 'Deployment',
+      name: 'shop',
+      uid: 'some',
+      controller: true,
     },
   );
   await add('fits', { cpu: '100m', memory: '64Mi' }, { cpu: '100m', memory: '64Mi' });

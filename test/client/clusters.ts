@@ -1,7 +1,8 @@
 /** What the SDK's tests run on: each test that takes a cluster runs on all of these. */
-import { VirtualClock } from '../../lib/clock.ts';
+
 import type { Client } from '../../client/client.ts';
 import { testCluster } from '../../cluster/testing/test-cluster.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 import { FakeCluster } from './fake-cluster.ts';
 
 export interface TestCluster {

@@ -1,10 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Node, Secret } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
-import { seededRandom } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import {
   type ControllerDefinition,
@@ -14,6 +11,9 @@ import {
 } from '../../client/controller.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { deepFreeze, FaultyClient, settle, until } from '../../client/testing/index.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { clusters, type TestCluster } from './clusters.ts';
 
 const namespace = 'default';

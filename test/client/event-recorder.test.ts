@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Event } from '../../api/kinds/resources.ts';
-import type { VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { EventRecorder } from '../../client/event-recorder.ts';
 import { FaultyClient, settle, until } from '../../client/testing/index.ts';
+import type { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { clusters, type TestCluster } from './clusters.ts';
 
 const namespace = 'default';

@@ -5,7 +5,6 @@
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import {
   type AnyObject,
@@ -22,6 +21,7 @@ import type {
   ObjectKey,
   WatchParameters,
 } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 interface Recorded {
   revision: number;

@@ -7,10 +7,10 @@ import type { TLSSocket } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Job, Namespace, Node, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { VirtualClock } from '../../lib/clock.ts';
 import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 
 type Handler = (request: IncomingMessage, response: ServerResponse, body: string) => void;
 

@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Lease } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Clock, Timer, VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { seededRandom } from '../../lib/random.ts';
 import type { Client } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
 import { FaultyClient, until } from '../../client/testing/index.ts';
+import type { Clock, Timer, VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 import { clusters, type TestCluster } from './clusters.ts';
 
 const lease = { namespace: 'kube-system', name: 'gantry-test' };

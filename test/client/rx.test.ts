@@ -1,11 +1,11 @@
 import { firstValueFrom, skip, take, toArray } from 'rxjs';
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { Informer } from '../../client/informer.ts';
 import { changesOf, listOf } from '../../client/rx.ts';
 import { until } from '../../client/testing/index.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { FakeCluster } from './fake-cluster.ts';
 
 test('an informer is seen through Observables as through handlers', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../lib/clock.ts';
 import { SimilarEvents } from '../../client/similar-events.ts';
+import { VirtualClock } from '../../lib/clock.ts';
 
 /** `a1` is message 1 of group a; `+90` lets so many seconds pass. */
 async function told(story: string): Promise<string> {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { WorkQueue } from '../../client/work-queue.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { seededRandom } from '../../lib/random.ts';
-import { WorkQueue } from '../../client/work-queue.ts';
 import { cpuMs } from '../kit/time-spent.ts';
 
 function queueOn(clock = new VirtualClock()): WorkQueue {

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { type ApiServerOptions, apiServerSettingsArgs } from '../../cluster/api-server-settings.ts';
-import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import { ReservedPorts } from '../../cluster/host/ports.ts';
 import { machineHome } from '../../cluster/install/machine-home.ts';
 import { planServer } from '../../cluster/install/plan-machine.ts';
+import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import { planCluster } from '../../cluster/local/plan.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'gantry-audit-policy-'));

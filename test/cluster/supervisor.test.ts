@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { type ClusterHome, clusterHome, createHome, writeJson } from '../../cluster/local/cluster-home.ts';
 import { identify, isAlive, signal, terminate } from '../../cluster/host/process-identity.ts';
+import { type ClusterHome, clusterHome, createHome, writeJson } from '../../cluster/local/cluster-home.ts';
 import type { Part } from '../../cluster/local/parts.ts';
 import { type RunningPart, readParts, Supervisor } from '../../cluster/supervisor.ts';
+import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { patience } from '../kit/eventually.ts';
 import { linux, needs } from '../kit/prerequisites.ts';
 

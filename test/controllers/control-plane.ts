@@ -5,8 +5,6 @@
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import { createAuthenticator } from '../../api/server/access/authenticate.ts';
 import {
@@ -15,8 +13,8 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../../api/server/access/pki.ts';
-import { type ApiServer, type ApiServerOptions, createApiServer } from '../../api/server/server.ts';
 import type { ApiServerAddress } from '../../api/server/reconcilers/kubernetes-service.ts';
+import { type ApiServer, type ApiServerOptions, createApiServer } from '../../api/server/server.ts';
 import type { User } from '../../api/server/user.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import type { Store } from '../../api/store/store.ts';
@@ -25,6 +23,8 @@ import type { Client } from '../../client/client.ts';
 import { HttpClient } from '../../client/http-client.ts';
 import type { Transport, TransportRequest } from '../../client/transport/transport.ts';
 import { type RunOptions, runControllers } from '../../controllers/run-controllers.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 
 const authenticated = 'system:authenticated';
 export const admin: User = { name: 'gantry-admin', groups: ['system:masters', authenticated] };
@@ -195,7 +195,10 @@ async function serve(store: Store, options: Pick<ApiServerOptions, 'nodeClient'>
   const authenticator = createAuthenticator();
   const server = createApiServer({
     ...options,
-    ...{ store, kinds: builtinKinds, authenticator, logger: silentLogger },
+    store,
+    kinds: builtinKinds,
+    authenticator,
+    logger: silentLogger,
   });
   await server.start();
   return server;

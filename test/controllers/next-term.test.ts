@@ -1,10 +1,10 @@
 /** Controllers that lead again, as after a renewal that came too late. */
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import { SharedInformers } from '../../client/shared-informers.ts';
 import { FaultyClient } from '../../client/testing/index.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { eventually } from '../kit/eventually.ts';
 import { ControlPlane } from './control-plane.ts';
 

@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest';
 import { benchmarks } from '../../bench/catalogue.ts';
 import type { CommandRow } from '../../cli/command.ts';
 import { commandTable } from '../../cli/command-table.ts';
-import { parseManifests } from '../../operations/apply/manifest.ts';
 import { globalFlags } from '../../cli/program.ts';
+import { parseManifests } from '../../operations/apply/manifest.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 
 const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })

@@ -2,9 +2,9 @@
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { framework } from '../../client/index.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { eventually } from '../kit/eventually.ts';
 import { root } from '../structure/source-tree.ts';
 import { LocalCluster } from './local-cluster.ts';

@@ -32,14 +32,19 @@ it('runs tasks on both, which reach each other and services by IPv6', async () =
   };
   const ports = [{ port: 80, targetPort: 8080 }];
   await first.apply({
-    ...{ apiVersion: 'v1', kind: 'List' },
+    apiVersion: 'v1',
+    kind: 'List',
     items: [
       {
-        ...{ apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'web' } },
+        apiVersion: 'gantry.dev/v1',
+        kind: 'Job',
+        metadata: { name: 'web' },
         spec: { type: 'PerNode', template },
       },
       {
-        ...{ apiVersion: 'v1', kind: 'Service', metadata: { name: 'web' } },
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: { name: 'web' },
         spec: { selector: { app: 'web' }, ports },
       },
     ],
@@ -63,7 +68,9 @@ it('runs tasks on both, which reach each other and services by IPv6', async () =
 
 it('an Ingress is served on both, and leads to the tasks of both', async () => {
   await first.apply({
-    ...{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata: { name: 'web' } },
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'Ingress',
+    metadata: { name: 'web' },
     spec: { defaultBackend: { service: { name: 'web', port: { number: 80 } } } },
   });
   await vi.waitFor(async () => {

@@ -53,7 +53,9 @@ describe('a scheduler and its executor', () => {
       return answer.status === notPosted;
     });
     scheduler = new mesos.Scheduler({
-      ...{ masterUrl: '127.0.0.1', port, frameworkName: 'shells' },
+      masterUrl: '127.0.0.1',
+      port,
+      frameworkName: 'shells',
       logging: { path: cluster.directory, fileName: 'scheduler.log', level: 'error' },
       handlers: { OFFERS: ({ offers }: { offers: Offer[] }) => offers.forEach(answer) },
     });

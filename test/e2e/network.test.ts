@@ -6,10 +6,10 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { EndpointSlice, Ingress, Node, Service, Task } from '../../api/kinds/resources.ts';
 import { isAllottedPort } from '../../api/kinds/tasks/task-request.ts';
+import { signal } from '../../cluster/host/process-identity.ts';
+import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
-import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
-import { signal } from '../../cluster/host/process-identity.ts';
 import { eventually, patience } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -189,8 +189,12 @@ describe('the service kubernetes', () => {
   it('leads tasks on either network to the API, whose certificate has its names and its address', async () => {
     const { spec } = await cluster.json<Service>('get', 'service', 'kubernetes');
     const hosts = [
-      ...['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', spec.clusterIP],
-      ...['kubernetes.default.svc.cluster.local', 'kubernetes.default.svc.network'],
+      'kubernetes',
+      'kubernetes.default',
+      'kubernetes.default.svc',
+      spec.clusterIP,
+      'kubernetes.default.svc.cluster.local',
+      'kubernetes.default.svc.network',
     ];
     const ask = `cd /var/run/secrets/kubernetes.io/serviceaccount; for host in ${hosts.join(' ')}; do
       curl -sS --cacert ca.crt -o /dev/null -w "$host %{http_code}\\n" https://$host/version
@@ -502,7 +506,9 @@ it('a policy is not passed by a task with NET_RAW that sends as somebody whom it
 describe('a service of both IP families', () => {
   const who = 'mkdir /tmp/www && cd /tmp/www && echo $GANTRY_TASK_NAME >index.html && exec httpd -f -p 8080';
   const spec = {
-    ...{ type: 'NodePort', ipFamilyPolicy: 'RequireDualStack', selector: { app: 'dual' } },
+    type: 'NodePort',
+    ipFamilyPolicy: 'RequireDualStack',
+    selector: { app: 'dual' },
     ports: [{ port: 80, targetPort: 8080 }],
   };
   const containers = [{ name: 'main', image: 'busybox', command: ['sh', '-c', who] }];
@@ -515,7 +521,9 @@ describe('a service of both IP families', () => {
     await apply(
       { apiVersion: 'v1', kind: 'Service', metadata: { name: 'dual' }, spec },
       {
-        ...{ apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'dual' } },
+        apiVersion: 'gantry.dev/v1',
+        kind: 'Job',
+        metadata: { name: 'dual' },
         spec: { type: 'PerNode', template },
       },
     );
@@ -552,9 +560,12 @@ describe('a service of both IP families', () => {
     ];
     for (const place of places) expect(await answers(`http://${place}/`)).toEqual(everybody);
     await apply({
-      ...{ apiVersion: 'gantry.dev/v1', kind: 'Task', metadata: { name: 'asks' } },
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Task',
+      metadata: { name: 'asks' },
       spec: {
-        ...{ hostNetwork: false, terminationGracePeriodSeconds: 0 },
+        hostNetwork: false,
+        terminationGracePeriodSeconds: 0,
         containers: [{ name: 'main', command: ['sleep', '600'] }],
       },
     });
@@ -779,7 +790,9 @@ describe('an Ingress', () => {
   const server = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string "%s"\\n' "$GANTRY_TASK_NAME" > /tmp/cfg
 exec haproxy -db -f /tmp/cfg`;
   const container = {
-    ...{ name: 'main', command: ['sh', '-c', server], ports: [{ name: 'http', containerPort: 8080 }] },
+    name: 'main',
+    command: ['sh', '-c', server],
+    ports: [{ name: 'http', containerPort: 8080 }],
     readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1, timeoutSeconds: 10 },
   };
   const agent = new Agent({ keepAlive: true });

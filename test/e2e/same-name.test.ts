@@ -2,9 +2,9 @@
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { chooseBridge } from '../../cluster/local/network.ts';
 import { isPortFree, ReservedPorts } from '../../cluster/host/ports.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
+import { chooseBridge } from '../../cluster/local/network.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
 import { isAlive, signal } from '../../cluster/host/process-identity.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { LocalCluster } from './local-cluster.ts';

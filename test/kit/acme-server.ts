@@ -50,7 +50,10 @@ export class AcmeServer {
     const files = await mkdtemp(join(tmpdir(), 'gantry-test-acme-'));
     const authority = await createCertificateAuthority();
     const { certPem, keyPem } = await issueCertificate(authority, {
-      ...{ commonName: 'acme', hosts: ['127.0.0.1'], usage: 'server', days: 1 },
+      commonName: 'acme',
+      hosts: ['127.0.0.1'],
+      usage: 'server',
+      days: 1,
     });
     const pebble = {
       listenAddress: `127.0.0.1:${port}`,

@@ -12,8 +12,11 @@ export async function storeVolume(rootDirectory: string): Promise<string> {
   await recordVolume(rootDirectory, {
     metadata: { name: 'pvc-1' },
     spec: {
-      ...{ accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, storageClassName: 'local' },
-      ...{ local: { path }, claimRef: { namespace: 'shop', name: 'data', uid: 'u1' } },
+      accessModes: ['ReadWriteOnce'],
+      capacity: { storage: '1Gi' },
+      storageClassName: 'local',
+      local: { path },
+      claimRef: { namespace: 'shop', name: 'data', uid: 'u1' },
     },
     status: { phase: 'Bound' },
   } as unknown as PersistentVolume);

@@ -1,10 +1,10 @@
 /** The stores that what must hold on a real etcd is tried on, to be given to `it.each`. */
 
-import { systemClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import type { Store } from '../../api/store/store.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { TestEtcd } from './etcd.ts';
 
 export interface OpenedStore {

@@ -3,8 +3,8 @@ import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from 'jose';
-import { providerFetch } from '../../lib/provider-fetch.ts';
 import { createCertificateAuthority, issueCertificate } from '../../api/server/access/pki.ts';
+import { providerFetch } from '../../lib/provider-fetch.ts';
 
 export const clientId = 'gantry-cli';
 
@@ -28,8 +28,10 @@ type ProviderClass = new (url: string, options: object) => { callback(): Request
 export async function startTokenProvider({ page }: { page?: string } = {}): Promise<TokenProvider> {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
-    ...{ commonName: 'provider', hosts: ['127.0.0.1'] },
-    ...{ usage: 'server', days: 1 },
+    commonName: 'provider',
+    hosts: ['127.0.0.1'],
+    usage: 'server',
+    days: 1,
   });
   let answer: RequestListener = () => {};
   let isHanging = false;

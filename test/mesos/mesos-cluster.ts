@@ -1,7 +1,5 @@
 /** Masters beside an API server in this process, and schedulers that speak Mesos' JSON to them; all on one virtual clock. */
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../lib/logger.ts';
-import { seededRandom } from '../../lib/random.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
 import type { Client } from '../../client/client.ts';
 import type {
@@ -13,6 +11,8 @@ import type {
 } from '../../client/mesos/messages.ts';
 import { RecordReader } from '../../client/mesos/record-io.ts';
 import { onClock, type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../lib/logger.ts';
+import { seededRandom } from '../../lib/random.ts';
 import type { RoleAccess } from '../../mesos/http/acls.ts';
 import type { AnswerStream, MesosAnswer } from '../../mesos/http/answer.ts';
 import { MesosService, type MesosServiceOptions } from '../../mesos/mesos-service.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { allocatable, tasksLimits } from '../../nodeagent/node/allocatable.ts';
 import { parseThresholds } from '../../nodeagent/eviction/thresholds.ts';
+import { allocatable, tasksLimits } from '../../nodeagent/node/allocatable.ts';
 
 const capacity = { cpu: '4', memory: '8Gi', pods: '110', 'example.com/gpu': '2' };
 const reserves = { system: { cpu: '500m', memory: '1Gi' }, agent: { memory: '512Mi' } };

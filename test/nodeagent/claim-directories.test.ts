@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../client/client.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { ClaimDirectories } from '../../nodeagent/volumes/claim-directories.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 

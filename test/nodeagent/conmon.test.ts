@@ -20,8 +20,15 @@ it('a conmon that hangs is killed, and holds up its task no longer', async () =>
   const places = { bundle: directory, runDirectory: directory, exitDirectory: directory };
   const created = createUnderConmon({
     ...places,
-    ...{ conmon, runc: 'runc', runcFlags: [], socketDirectory: directory },
-    ...{ cid: 'c-0', logPath: join(directory, 'log'), terminal: false, stdin: undefined, timeoutMs: 500 },
+    conmon,
+    runc: 'runc',
+    runcFlags: [],
+    socketDirectory: directory,
+    cid: 'c-0',
+    logPath: join(directory, 'log'),
+    terminal: false,
+    stdin: undefined,
+    timeoutMs: 500,
   });
   const pidFile = join(directory, 'conmon.pid');
   const background = await eventually('it hangs', () => identify(Number(readFileSync(pidFile, 'utf8'))));

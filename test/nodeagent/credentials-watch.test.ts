@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
-import { silentLogger as logger } from '../../lib/logger.ts';
 import { writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { testCluster } from '../../cluster/testing/test-cluster.ts';
+import { silentLogger as logger } from '../../lib/logger.ts';
 import { CredentialsWatch } from '../../nodeagent/credentials/credentials-watch.ts';
 import { nodeUser } from '../api/server/test-server.ts';
 

@@ -68,13 +68,15 @@ it('a line goes with its time and with whose it is, in the words of OpenTelemetr
   await node.copier(destination(headersFile)).copy();
   const text = (key: string, stringValue: string) => ({ key, value: { stringValue } });
   const attributes = [
-    ...[text('service.name', 'web'), text('k8s.cluster.name', 'prod'), text('k8s.node.name', 'n1')],
-    ...[
-      text('k8s.namespace.name', 'default'),
-      text('k8s.pod.name', 'web-0-0'),
-      text('k8s.pod.uid', owner.uid),
-    ],
-    ...[text('k8s.container.name', 'main'), { key: 'k8s.container.restart_count', value: { intValue: 0 } }],
+    text('service.name', 'web'),
+    text('k8s.cluster.name', 'prod'),
+    text('k8s.node.name', 'n1'),
+
+    text('k8s.namespace.name', 'default'),
+    text('k8s.pod.name', 'web-0-0'),
+    text('k8s.pod.uid', owner.uid),
+    text('k8s.container.name', 'main'),
+    { key: 'k8s.container.restart_count', value: { intValue: 0 } },
   ];
   const logRecords = [
     {
@@ -88,8 +90,10 @@ it('a line goes with its time and with whose it is, in the words of OpenTelemetr
     {
       url: '/otlp/v1/logs',
       headers: expect.objectContaining({
-        ...{ 'content-type': 'application/json', 'content-encoding': 'gzip' },
-        ...{ authorization: 'Bearer a:b', 'x-scope-orgid': 'shop' },
+        'content-type': 'application/json',
+        'content-encoding': 'gzip',
+        authorization: 'Bearer a:b',
+        'x-scope-orgid': 'shop',
       }),
       body: {
         resourceLogs: [{ resource: { attributes }, scopeLogs: [{ scope: { name: 'gantry' }, logRecords }] }],

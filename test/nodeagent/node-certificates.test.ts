@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { VirtualClock } from '../../lib/clock.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import { Credentials } from '../../client/access/credentials.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { until } from '../../client/testing/index.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import {
   certificateCondition,
   refuseOthersCertificate,

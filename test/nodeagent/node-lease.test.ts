@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { interceptClient } from '../../client/client-interceptor.ts';
 import { FaultyClient } from '../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { NodeLease } from '../../nodeagent/node/node-lease.ts';
 
 const key = { namespace: 'kube-node-lease', name: 'n1' };

@@ -2,9 +2,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import type { Client } from '../../client/client.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { nodeInfo } from '../../nodeagent/node/machine.ts';
 import { Registration } from '../../nodeagent/node/registration.ts';
 

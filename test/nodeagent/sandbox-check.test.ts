@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
-import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { DevicePool } from '../../nodeagent/cpus-and-devices/device-pool.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { decideTask } from '../../nodeagent/task/decide-task.ts';
 import { SandboxCheck } from '../../nodeagent/task/sandbox-check.ts';
 import { type ContainerLife, newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';

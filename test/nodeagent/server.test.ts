@@ -8,9 +8,9 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { AgentServer } from '../../nodeagent/server.ts';
 import { record, task, testUid } from '../kit/nodeagent-objects.ts';
 

@@ -59,8 +59,12 @@ it.each([false, true])(
       rmSync(directory, { recursive: true });
     });
     const spec: Partial<ContainerSpec> = {
-      ...{ cid: 'c-0', root: { from: 'host' }, logPath: join(directory, 'log'), workingDir: directory },
-      ...{ args: ['sleep', '600'], env: ['PATH=/bin:/usr/bin', 'GREETING=hello'] },
+      cid: 'c-0',
+      root: { from: 'host' },
+      logPath: join(directory, 'log'),
+      workingDir: directory,
+      args: ['sleep', '600'],
+      env: ['PATH=/bin:/usr/bin', 'GREETING=hello'],
     };
     expect(await runtime.create(spec as ContainerSpec)).toBeUndefined();
     await runtime.start('c-0');

@@ -1,11 +1,11 @@
 /** Why a task waits is written to it, whatever happens to its versions. */
 import { expect, test } from 'vitest';
 import { Task } from '../../api/kinds/resources.ts';
-import { silentLogger } from '../../lib/logger.ts';
 import { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { FaultyClient } from '../../client/testing/index.ts';
 import { testCluster } from '../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../lib/logger.ts';
 import { PendingReporter } from '../../scheduler/pending-reporter.ts';
 
 test('a conflict that no newer task follows, as after a restore of the store, is not waited out for ever', async () => {

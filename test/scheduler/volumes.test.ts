@@ -19,8 +19,12 @@ const disk = (amount: string): NodeWords => ({
 });
 
 const local: StorageClass = {
-  ...{ apiVersion: StorageClass.apiVersion, kind: StorageClass.kind, metadata: { name: 'local' } },
-  ...{ provisioner: localProvisioner, reclaimPolicy: 'Delete', volumeBindingMode: 'WaitForFirstConsumer' },
+  apiVersion: StorageClass.apiVersion,
+  kind: StorageClass.kind,
+  metadata: { name: 'local' },
+  provisioner: localProvisioner,
+  reclaimPolicy: 'Delete',
+  volumeBindingMode: 'WaitForFirstConsumer',
 };
 
 function claimOf(name: string, spec: Partial<PersistentVolumeClaim['spec']> = {}): PersistentVolumeClaim {

@@ -7,10 +7,8 @@ import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import { names } from '../names.ts';
-import { behaviorCauses } from './scaling-behavior.ts';
-import { type ScalingBehavior, wholeBehavior } from './scaling-rules.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 import {
   type MetricSpec,
   type MetricStatus,
@@ -19,6 +17,8 @@ import {
   sourceFields,
   type TargetReference,
 } from './metrics.ts';
+import { behaviorCauses } from './scaling-behavior.ts';
+import { type ScalingBehavior, wholeBehavior } from './scaling-rules.ts';
 
 export interface HorizontalPodAutoscaler extends KubeObject {
   spec: {

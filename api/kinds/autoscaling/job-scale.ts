@@ -3,10 +3,10 @@
  * `spec.replicas`: what users write and what is decided have a field each, so that neither undoes the other.
  */
 import type { Static } from 'typebox';
+import { durationError, durationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
-import { durationError, durationMs } from '../../../lib/duration.ts';
-import { behaviorCauses, behaviorShape } from './scaling-behavior.ts';
+import { scaledShares } from '../jobs/job-state.ts';
 import {
   closedObject,
   count,
@@ -20,7 +20,7 @@ import {
 } from '../shapes.ts';
 import { portReference } from '../tasks/task-probes.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
-import { scaledShares } from '../jobs/job-state.ts';
+import { behaviorCauses, behaviorShape } from './scaling-behavior.ts';
 
 const share = (resource: string) =>
   optional(

@@ -1,10 +1,11 @@
 /** What must hold between the fields of a NodePool. */
-import { type Cause, causeIf } from '../../meta/api-error.ts';
+
+import { durationError, durationMs } from '../../../lib/duration.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
 import { caBundleCauses, requiredValue } from '../causes.ts';
-import { durationError, durationMs } from '../../../lib/duration.ts';
 import { machineLabel, poolLabel } from '../nodes/node-labels.ts';
 import type { NodePool, ProviderCall } from './node-pool-schema.ts';
 

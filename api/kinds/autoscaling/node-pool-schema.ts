@@ -1,6 +1,7 @@
 /** What a NodePool looks like. Its node is pool-template.ts, what must hold between its fields node-pool-rules.ts. */
 import Type, { type Static } from 'typebox';
 import { names } from '../names.ts';
+import { taintShape } from '../nodes/node.ts';
 import {
   closedObject,
   conditionsShape,
@@ -16,7 +17,6 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { taintShape } from '../nodes/node.ts';
 
 const templateShape = closedObject(
   {

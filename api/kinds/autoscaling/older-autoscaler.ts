@@ -4,8 +4,8 @@
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import { apiVersionOf, names } from '../names.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 import { autoscalerKind, type HorizontalPodAutoscaler } from './horizontal-pod-autoscaler.ts';
 import type { MetricSpec } from './metrics.ts';
 

@@ -1,8 +1,8 @@
 /** How fast a workload may be scaled, and for how long the past counts: in autoscalers, and in jobs that scale by themselves. */
 import type { Cause } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
-import type { ScalingBehavior, ScalingRules } from './scaling-rules.ts';
 import { closedObject, count, list, oneOf, optional, quantity } from '../shapes.ts';
+import type { ScalingBehavior, ScalingRules } from './scaling-rules.ts';
 
 const policyShape = closedObject({
   type: oneOf(['Pods', 'Percent'], 'Whether value is a number of tasks, or a percentage of those there are.'),

@@ -2,8 +2,9 @@
  * How a PodDisruptionBudget stands, as policy/v1 counts: for the API server, which keeps it, and the controller,
  * which shows it. Pure; loads no schema.
  */
-import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
+
 import { resolveCount } from '../../../lib/percent.ts';
+import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { Job } from '../jobs/job.ts';
 import { wantedAtOnce } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';

@@ -4,8 +4,9 @@
  * (controllers/job/plan-service.ts). A move is given up when there is no stand-in in time; the task stays then.
  * Loads no schema.
  */
-import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
+
 import { resolveCount } from '../../../lib/percent.ts';
+import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Job } from '../jobs/job.ts';
 import { isFinished, progressSeconds, wantedTasks } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';

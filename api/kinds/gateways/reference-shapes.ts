@@ -161,7 +161,10 @@ export const fromNamespaces = <const W extends readonly string[]>(words: W, usua
 /** Of a kind that has waited for nobody yet, as its published definition has it. */
 export const waiting = (...types: string[]) => ({
   conditions: types.map((type) => ({
-    ...{ type, status: 'Unknown', reason: 'Pending', message: 'Waiting for controller' },
+    type,
+    status: 'Unknown',
+    reason: 'Pending',
+    message: 'Waiting for controller',
     lastTransitionTime: '1970-01-01T00:00:00Z',
   })),
 });

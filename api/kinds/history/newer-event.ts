@@ -4,9 +4,9 @@
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { type Column, defineKind } from '../define-kind.ts';
-import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
 import { apiVersionOf, names, storedReference } from '../names.ts';
 import { objectShape } from '../shapes.ts';
+import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
 
 /** Word of core/v1 → word here; the others are the same. */
 const newerWords: Readonly<Record<string, string>> = {

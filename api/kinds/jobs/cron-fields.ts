@@ -1,9 +1,10 @@
 /** What a CronJob of gantry.dev and one of batch/v1 have alike: when jobs start, and how many are kept. */
+
+import { humanDuration } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
-import { humanDuration } from '../../../lib/duration.ts';
 import { count, flag, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import { scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
 

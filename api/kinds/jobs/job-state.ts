@@ -1,6 +1,7 @@
 /** Plain facts of a job, for clients that do not load its schema. */
-import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
+
 import { resolveCount } from '../../../lib/percent.ts';
+import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
 
 interface WantedCounts {
   type: 'Service' | 'PerNode' | 'Batch';

@@ -11,10 +11,13 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
+import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from '../autoscaling/job-scale.ts';
+import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
+import { wholeBehavior } from '../autoscaling/scaling-rules.ts';
+import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, usualRunPolicy } from '../names.ts';
 import { gangCauses, gangShape } from '../scheduling/gang.ts';
-import { wholeBehavior } from '../autoscaling/scaling-rules.ts';
 import {
   alwaysGiven,
   closedObject,
@@ -43,12 +46,9 @@ import {
   promotedTemplateAnnotation,
   reservationLabel,
 } from './job-labels.ts';
-import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from '../autoscaling/job-scale.ts';
-import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
 import { isFinished, isWorkQueue, readiness, usualBackoffLimit, wantedTasks } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
-import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
 import { identityCauses, identityShape } from './task-identity.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';

@@ -5,6 +5,7 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { everybodysRole } from '../jobs/job-labels.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -17,7 +18,6 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { everybodysRole } from '../jobs/job-labels.ts';
 
 const frameworkSpecShape = closedObject(
   {

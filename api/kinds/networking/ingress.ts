@@ -4,11 +4,11 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
+import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { names } from '../names.ts';
 import { backendsCell, certificateCell, problemsCell } from '../services/way-in-columns.ts';
-import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
-import { ingressClassAnnotation } from './ingress-names.ts';
 import { messageKind, shown } from '../stored-only/message-kind.ts';
+import { ingressClassAnnotation } from './ingress-names.ts';
 
 export interface IngressBackend {
   resource?: { kind: string; name: string };

@@ -2,9 +2,10 @@
  * ServiceCIDR and IPAddress (networking.k8s.io/v1): from where services get their addresses, and who has which. The API
  * server tells its range in the ServiceCIDR `kubernetes`, and keeps its own account of addresses.
  */
+
+import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
-import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from '../stored-only/message-kind.ts';

@@ -5,7 +5,13 @@
  *   n1: 10.64.0.0/24 via 10.0.0.11
  *   n2: 10.64.1.0/24 via 10.0.0.12 fd64:0:0:1::/64 via fd00::12
  */
-import { type AddressRange, type Family, familyOf, parseRange, rangeFamily } from '../../../lib/ip-address.ts';
+import {
+  type AddressRange,
+  type Family,
+  familyOf,
+  parseRange,
+  rangeFamily,
+} from '../../../lib/ip-address.ts';
 import { systemNamespace } from '../names.ts';
 import type { Node } from './node.ts';
 

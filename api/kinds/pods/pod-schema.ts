@@ -6,8 +6,8 @@ import type { TSchema } from 'typebox';
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
-import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
 import { absentMeans, objectShape, withDefault } from '../shapes.ts';
+import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
 import {
   type ContainerStatus,
   type TaskSpec,

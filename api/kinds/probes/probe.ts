@@ -3,11 +3,11 @@
  * it changes nothing: it tells people.
  */
 import type { Static } from 'typebox';
+import { humanDuration } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses, urlProblem } from '../alerts/notify-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { humanDuration } from '../../../lib/duration.ts';
 import { names } from '../names.ts';
 import {
   closedObject,

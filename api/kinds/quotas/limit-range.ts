@@ -6,8 +6,8 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { parseQuantity, type ResourceList } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import { names } from '../names.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 
 export interface LimitRangeItem {
   type: string;

@@ -6,8 +6,8 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import type { ResourceList } from '../../meta/quantity.ts';
 import { unsupported } from '../causes.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import { names } from '../names.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 
 export interface QuotaScope {
   scopeName: string;
@@ -22,8 +22,13 @@ export interface ResourceQuota extends KubeObject {
 
 const description = 'How much of what there may be in a namespace.';
 const scopeNames = [
-  ...['BestEffort', 'CrossNamespacePodAffinity', 'NotBestEffort', 'NotTerminating'],
-  ...['PriorityClass', 'Terminating', 'VolumeAttributesClass'],
+  'BestEffort',
+  'CrossNamespacePodAffinity',
+  'NotBestEffort',
+  'NotTerminating',
+  'PriorityClass',
+  'Terminating',
+  'VolumeAttributesClass',
 ];
 
 export const resourceQuotaKind = defineKind<ResourceQuota>({

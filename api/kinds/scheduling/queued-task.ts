@@ -2,8 +2,9 @@
  * Standalone tasks in a queue: Pods and tasks without a job, and units of Reservations. The API server creates them with a scheduling
  * gate, and the queue controller removes it when the queue has capacity. Free of schemas.
  */
-import type { Task } from '../tasks/task.ts';
+
 import { queueLabel } from '../jobs/job-labels.ts';
+import type { Task } from '../tasks/task.ts';
 
 /** Label that the API server gives such a task, beside the name of its queue. */
 export const standaloneLabel = 'gantry.dev/standalone';

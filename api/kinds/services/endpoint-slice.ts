@@ -3,8 +3,8 @@
  * the endpoints controller from ready tasks, or by anybody for a service without a selector.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { isIpAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';

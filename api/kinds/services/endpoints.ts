@@ -3,12 +3,13 @@
  * are computed when somebody asks for them (api/server/computed/service-endpoints.ts); people write those of others, and
  * the endpoints controller makes slices of them.
  */
-import type { Cause } from '../../meta/api-error.ts';
+
 import { isIpAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import { names } from '../names.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 
 export interface EndpointAddress {
   ip: string;

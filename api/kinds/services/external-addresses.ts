@@ -6,9 +6,10 @@
  * Invariant: they have an effect only with the condition below, which the API server writes when their writer may use all of them
  * (api/server/admission/external-addresses.ts). Earlier builds kept them for everybody, as they led nowhere.
  */
+
+import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
-import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
 import type { Claim } from '../define-kind.ts';
 import type { Service } from './service-schema.ts';
 
@@ -36,8 +37,13 @@ export function externalClaims(service: Service): Claim[] {
 
 /** What a machine never leads anywhere else: itself, and its link. */
 const unled = [
-  ...['0.0.0.0/32', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/24'],
-  ...['::/127', 'fe80::/10', 'ff02::/16'],
+  '0.0.0.0/32',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '224.0.0.0/24',
+  '::/127',
+  'fe80::/10',
+  'ff02::/16',
 ].map(parseRange);
 
 /** What was there before somebody looked at it stays as it is. */

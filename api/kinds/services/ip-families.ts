@@ -3,8 +3,8 @@
  * `ipFamilyPolicy`. The rules are Kubernetes'. Pure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Cause } from '../../meta/api-error.ts';
 import { type FamilyName, familyNames, familyOf } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import type { EndpointSlice } from './endpoint-slice.ts';
 import type { Service } from './service-schema.ts';
 

@@ -5,9 +5,9 @@
  * Invariant: a status without the condition below was written by somebody else's balancer, and is theirs.
  */
 
+import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
 import type { Claim } from '../define-kind.ts';
 import { systemNamespace } from '../names.ts';
 import type { Service } from './service-schema.ts';

@@ -7,8 +7,9 @@
  *   clusterIP None     headless: the name leads to the tasks themselves
  *   type ExternalName  an alias for a name elsewhere
  */
-import type { Cause } from '../../meta/api-error.ts';
+
 import { canonicalAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';

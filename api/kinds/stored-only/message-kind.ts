@@ -10,8 +10,8 @@ import {
   nameColumn,
   type Strategy,
 } from '../define-kind.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
 import type { KindNames } from '../names.ts';
+import { kindShape } from '../protobuf/message-shape.ts';
 
 interface MessageKind<T extends KubeObject> extends Strategy<T> {
   description: string;
@@ -33,7 +33,9 @@ export function messageKind<T extends KubeObject>(
     columns: [
       nameColumn,
       ...columns.map(([name, about, cell]) => ({
-        ...{ name, type: 'string' as const, description: about },
+        name,
+        type: 'string' as const,
+        description: about,
         cell: (object: T, nowMs: number) => cell(object, nowMs) ?? '',
       })),
       ageColumn,

@@ -3,8 +3,8 @@
  * main and the init containers alike.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { isIpAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, environmentNameError, isPlainPath, qualifiedNameError } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
 import {

@@ -1,7 +1,7 @@
 /** What names mean inside a task, in Kubernetes' fields: its own, those of others, and who is asked for them. */
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { isIpAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
 import { choice, closedObject, list, oneOf, optional, text } from '../shapes.ts';
 

@@ -3,8 +3,8 @@
  * fields. Another `host` than the task itself is asked from the task's network, and so is nobody whom it could not ask itself.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { isIpAddress } from '../../../lib/ip-address.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';

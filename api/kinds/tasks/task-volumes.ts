@@ -13,8 +13,8 @@ import {
 } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
 import { forbidden, requiredValue } from '../causes.ts';
-import { certificateFiles, credentialFields } from './projected-credentials.ts';
 import { closedObject, count, flag, list, oneOf, optional, quantity, text, withDefault } from '../shapes.ts';
+import { certificateFiles, credentialFields } from './projected-credentials.ts';
 import {
   type DownwardItem,
   downwardItemsShape,

@@ -5,9 +5,9 @@
  *      └───────────┴──▶ Unknown ──▶ any of the others (the node cannot be heard)
  */
 import { isDeepStrictEqual } from 'node:util';
+import { JsonMemo } from '../../../lib/memo.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
-import { JsonMemo } from '../../../lib/memo.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';

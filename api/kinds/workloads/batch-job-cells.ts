@@ -1,6 +1,7 @@
 /** What `kubectl get jobs` shows of a Job of batch/v1. */
-import { isConditionTrue } from '../../meta/conditions.ts';
+
 import { humanDuration } from '../../../lib/duration.ts';
+import { isConditionTrue } from '../../meta/conditions.ts';
 import { isWorkQueue } from '../jobs/job-state.ts';
 import type { BatchJob } from './batch-job-spec.ts';
 

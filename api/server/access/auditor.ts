@@ -4,8 +4,9 @@
  * Invariant: below the level Request, a line contains no body, no header but User-Agent, and no query parameter but
  * the listed ones.
  */
-import { ApiError } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import { decodeJson } from '../http/decode-body.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
@@ -43,8 +44,17 @@ const deniedRule: AuditRule = { level: 'Metadata' };
 
 /** They say which objects, which revision or which log a read asked for. */
 const readParameters = [
-  ...['versions', 'at', 'asOf', 'resourceVersion', 'fieldSelector', 'labelSelector'],
-  ...['container', 'previous', 'follow', 'uid', 'node'],
+  'versions',
+  'at',
+  'asOf',
+  'resourceVersion',
+  'fieldSelector',
+  'labelSelector',
+  'container',
+  'previous',
+  'follow',
+  'uid',
+  'node',
 ];
 /** Of text that the client chooses freely. */
 const maxTextLength = 512;

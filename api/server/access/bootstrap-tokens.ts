@@ -1,5 +1,6 @@
 /** Who comes with a bootstrap token: a machine that is about to become one of the cluster's. */
 import { createHash, timingSafeEqual } from 'node:crypto';
+import type { Clock } from '../../../lib/clock.ts';
 import {
   bootstrapSecretName,
   hasEnded,
@@ -8,7 +9,6 @@ import {
 } from '../../kinds/access/bootstrap-secret.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { readBootstrapToken } from '../../meta/certificates/join-token.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { groupNames, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';

@@ -3,6 +3,7 @@
  * which are the only word of them that somebody else gets.
  */
 import { isIP } from 'node:net';
+import type { Clock } from '../../../lib/clock.ts';
 import {
   describeEnd,
   isEnding,
@@ -10,7 +11,6 @@ import {
   type Validity,
   validityOf,
 } from '../../meta/certificates/certificate.ts';
-import type { Clock } from '../../../lib/clock.ts';
 
 /** Clients remembered; of more, those that came first are forgotten. */
 const maxClients = 10_000;

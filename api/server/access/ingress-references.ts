@@ -1,10 +1,11 @@
 /** Which Secrets the proxies of the way in may read: those that Ingresses of their own classes name for TLS. */
+
+import { names } from '../../kinds/names.ts';
 import {
   ingressClassAnnotation,
   ingressController,
   proxyMetricsSecret,
 } from '../../kinds/networking/ingress-names.ts';
-import { names } from '../../kinds/names.ts';
 import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';

@@ -5,9 +5,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { kubernetesSigners, nodeUserPrefix } from '../../kinds/certificates/signers.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
-import { kubernetesSigners, nodeUserPrefix } from '../../kinds/certificates/signers.ts';
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';

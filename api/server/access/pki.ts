@@ -5,6 +5,7 @@
 import { generateKeyPairSync, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { Extension, JsonName } from '@peculiar/x509';
+import { systemClock } from '../../../lib/clock.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { backdateMs, certificatesIn, chainOf } from '../../meta/certificates/certificate.ts';
 import {
@@ -16,7 +17,6 @@ import {
   signingAlgorithm,
   type X509,
 } from '../../meta/certificates/x509.ts';
-import { systemClock } from '../../../lib/clock.ts';
 
 export interface KeyPair {
   certPem: string;

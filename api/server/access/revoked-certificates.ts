@@ -1,10 +1,11 @@
 /** Refuses revoked client certificates, and closes the connections that they have open. The watch cache has the list. */
+
+import type { Clock, Timer } from '../../../lib/clock.ts';
 import { credentialsRecord, type RecordData } from '../../kinds/access/credentials-record.ts';
 import { Revocations, revokedMessage } from '../../kinds/access/revocations.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { ClientConnections } from '../../meta/certificates/client-connections.ts';
-import type { Clock, Timer } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Authenticator } from './authenticate.ts';

@@ -5,8 +5,8 @@
  * task or the Secret it is bound to, if any; whoever deletes the account ends all its tokens.
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
-import { names } from '../../kinds/names.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isJsonObject } from '../schema/json-schema.ts';
 import { serviceAccountUser, type User } from '../user.ts';

@@ -1,7 +1,8 @@
 /** The static tokens of `--token-file`. The file is read again when it changes, so deleting a line revokes its token. */
-import { followFiles, rereadMs } from '../../meta/certificates/certificate.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { followFiles, rereadMs } from '../../meta/certificates/certificate.ts';
 import { type Authenticator, createAuthenticator, loadTokenTable, type TokenTable } from './authenticate.ts';
 
 /** Throws when the file cannot be read at the start. Later, a file that is missing or malformed is logged and changes nothing. */

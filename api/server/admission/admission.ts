@@ -4,7 +4,6 @@
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
-import { defaultPriorityClassName } from '../../kinds/scheduling/priority-bands.ts';
 import {
   defaultAccount,
   defaultNamespace,
@@ -14,6 +13,7 @@ import {
   systemNamespace,
 } from '../../kinds/names.ts';
 import type { ServiceAccount } from '../../kinds/resources.ts';
+import { defaultPriorityClassName } from '../../kinds/scheduling/priority-bands.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';

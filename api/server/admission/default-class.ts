@@ -1,11 +1,11 @@
 /** Claims and Ingresses that name no class get the class that is marked as the default; of several, the newest. */
 
+import { type KindNames, names } from '../../kinds/names.ts';
 import {
   defaultIngressClassAnnotation,
   ingressClassAnnotation,
   ownIngressClass,
 } from '../../kinds/networking/ingress-names.ts';
-import { type KindNames, names } from '../../kinds/names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import { defaultClassAnnotation } from '../../kinds/storage/volume-names.ts';

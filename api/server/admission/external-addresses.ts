@@ -3,11 +3,12 @@
  * addresses. Nodes and tasks that connect to such an address are led to the service as well, so whoever could take any would read what is
  * meant for others (CVE-2020-8554).
  */
+
+import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { Service } from '../../kinds/resources.ts';
 import { externalAddresses, externalAddressesCondition } from '../../kinds/services/external-addresses.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';

@@ -4,6 +4,8 @@
  *
  * Invariant: the annotation follows from the stored objects and the clock alone; whatever a client writes into it is discarded.
  */
+
+import { names } from '../../kinds/names.ts';
 import {
   type ClaimingRoute,
   creationMs,
@@ -12,7 +14,6 @@ import {
   recordedClaims,
   routeClaims,
 } from '../../kinds/networking/host-claims.ts';
-import { names } from '../../kinds/names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';

@@ -1,6 +1,7 @@
 /** Warns the author of an Ingress that Gantry serves about annotations of other ingress controllers, which have no effect. */
-import { notServedMessage, unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';
+
 import { names } from '../../kinds/names.ts';
+import { notServedMessage, unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';
 import type { Call } from '../call.ts';

@@ -2,9 +2,10 @@
  * What the LimitRanges of a namespace say of a new task or claim: containers that ask for nothing get what is usual, and who
  * asks for too much or too little is refused, in the words of Kubernetes.
  */
+
+import { names } from '../../kinds/names.ts';
 import type { LimitRange, LimitRangeItem } from '../../kinds/quotas/limit-range.ts';
 import { withLimitsAsRequests } from '../../kinds/quotas/quota-usage.ts';
-import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -41,7 +42,9 @@ export function admitLimits({ backend, served: { kind } }: Call, object: AnyObje
   if (problems.length === 0) return;
   const what = problems.length === 1 ? problems[0] : `[${problems.join(', ')}]`;
   throw new ApiError('Forbidden', `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${what}`, {
-    ...{ name, group: kind.group, kind: kind.plural },
+    name,
+    group: kind.group,
+    kind: kind.plural,
   });
 }
 

@@ -5,9 +5,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
-import { needsPermission, type PriorityClass } from '../../kinds/scheduling/priority-class.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Reservation } from '../../kinds/resources.ts';
+import { needsPermission, type PriorityClass } from '../../kinds/scheduling/priority-class.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';

@@ -6,6 +6,8 @@
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
+import { names } from '../../kinds/names.ts';
+import type { Job, Task } from '../../kinds/resources.ts';
 import {
   isStandalone,
   outsideQueue,
@@ -13,8 +15,6 @@ import {
   standaloneLabel,
   waitsForQueue,
 } from '../../kinds/scheduling/queued-task.ts';
-import { names } from '../../kinds/names.ts';
-import type { Job, Task } from '../../kinds/resources.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';

@@ -3,11 +3,7 @@
  * that the service has, kept over updates, checked when the user chose them. That nobody else has the same is seen to by claims
  * (claims.ts).
  */
-import type { AnyKind } from '../../kinds/define-kind.ts';
-import { names } from '../../kinds/names.ts';
-import { settleFamilies } from '../../kinds/services/ip-families.ts';
-import type { Service } from '../../kinds/services/service.ts';
-import { ApiError } from '../../meta/api-error.ts';
+
 import {
   type AddressRange,
   addressText,
@@ -16,6 +12,11 @@ import {
   isInRange,
   rangeFamily,
 } from '../../../lib/ip-address.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
+import { names } from '../../kinds/names.ts';
+import { settleFamilies } from '../../kinds/services/ip-families.ts';
+import type { Service } from '../../kinds/services/service.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
@@ -57,7 +58,8 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
   object.spec = {
     ...withNodePorts(backend, spec, before),
     ...families,
-    ...{ clusterIP: addresses[0], clusterIPs: addresses },
+    clusterIP: addresses[0],
+    clusterIPs: addresses,
   };
   if (clusterIP === 'None') return;
   for (const [index, family] of families.ipFamilies.entries()) {

@@ -1,8 +1,9 @@
 /** Where the agent of a node listens. */
+
+import { hostAndPort } from '../../../lib/ip-address.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { hostAndPort } from '../../../lib/ip-address.ts';
 
 /** `https://10.0.0.7:10250`. Throws ApiError ServiceUnavailable while the node has not told. */
 export function agentAddress({ metadata, status }: Node): string {

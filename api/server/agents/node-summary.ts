@@ -2,10 +2,11 @@
  * What agents say their nodes and tasks use (GET /stats/summary), kept for a few seconds so that many who
  * look cost an agent one answer.
  */
-import type { Node } from '../../kinds/nodes/node.ts';
-import { ApiError } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import type { Node } from '../../kinds/nodes/node.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import { agentAddress } from './agent-address.ts';
 import type { NodeClient } from './node-client.ts';
 

@@ -1,5 +1,6 @@
 /** Connections to ports of tasks, through the agents of their nodes: by the task, or by the service in front of it. */
 import type { WebSocket } from 'ws';
+import type { Random } from '../../../lib/random.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
@@ -8,7 +9,6 @@ import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
-import type { Random } from '../../../lib/random.ts';
 import { streamProtocols } from '../../meta/streams/stream-channels.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';

@@ -2,10 +2,11 @@
  * Looks after APIServices: one for each version that this server serves itself, and whether the servers of the others
  * answer. What these serve becomes part of discovery, and stays there while they are away: requests say that they are.
  */
+
+import { Loop } from '../../../lib/loop.ts';
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../meta/conditions.ts';
-import { Loop } from '../../../lib/loop.ts';
 import { onCredentialsChange } from '../access/revoked-certificates.ts';
 import type { Backend } from '../call.ts';
 import type { ApiDocuments } from '../discovery/api-documents.ts';
@@ -89,7 +90,8 @@ export class ApiServices {
           labels: { [automanaged]: isCustom ? ofCustomKinds : 'onstart' },
         },
         spec: {
-          ...{ group, version },
+          group,
+          version,
           groupPriorityMinimum: isCustom ? 1000 : group === '' ? 18_000 : 17_000,
           versionPriority: isCustom ? 100 : 15,
         },

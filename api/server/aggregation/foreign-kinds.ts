@@ -32,7 +32,10 @@ export function foreignResources(group: string, version: string, list: ResourceL
     const own = named.find(({ name }) => name === plural);
     const entry = own ?? { kind: parts[0]?.['kind'], namespaced: parts[0]?.['namespaced'] };
     return {
-      ...{ group, version, plural, kind: kindOf(entry).kind },
+      group,
+      version,
+      plural,
+      kind: kindOf(entry).kind,
       singular: text(entry['singularName'], ''),
       namespaced: entry['namespaced'] === true,
       shortNames: words(entry['shortNames']),

@@ -22,7 +22,9 @@ export async function passToDashboard(request: ApiRequest, socket: string | unde
   if (!path.startsWith('/')) return { status: 308, headers: { location: `${root}/` }, body: Buffer.alloc(0) };
   const { authorization = '', 'accept-encoding': encodings = '' } = request.headers;
   return passOn(request, {
-    ...{ prefix: '', path, isSecure: false },
+    prefix: '',
+    path,
+    isSecure: false,
     headers: { authorization, 'accept-encoding': encodings },
     connect: async () => connect(socket),
   });

@@ -5,10 +5,10 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
-import { methodNotAllowed } from '../http/refusals.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import { parseKeys, printKeys } from '../encryption/key-file.ts';
 import { secretKeysPath } from '../encryption/secret-keys.ts';
+import { methodNotAllowed } from '../http/refusals.ts';
+import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import { componentNames, type User } from '../user.ts';
 
 const contentPath = `${secretKeysPath}/content`;

@@ -4,8 +4,8 @@
  */
 import { bootstrapSecretName } from '../../kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
-import { names, systemNamespace } from '../../kinds/names.ts';
 import { storeRecord } from '../../kinds/control-plane/control-plane.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
 import { removalPrefix } from '../access/removed-nodes.ts';
 import { storeKey } from '../objects/keys.ts';
 

@@ -8,11 +8,12 @@
  * precondition from before holds afterwards. When this process dies, the key goes with its lease, and the same restore may
  * be run again: the cluster's identity is written last.
  */
+
+import { sleep } from '../../../lib/clock.ts';
+import { Loop } from '../../../lib/loop.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup } from '../../meta/backup-file.ts';
-import { sleep } from '../../../lib/clock.ts';
-import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue, ListResult, Revision, Store } from '../../store/store.ts';
 import type { Backend } from '../call.ts';

@@ -6,9 +6,9 @@
  * plan check leaves open.
  */
 
-import { mayBorrow, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
+import { mayBorrow, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError } from '../../meta/api-error.ts';

@@ -2,15 +2,16 @@
  * get and list of core/v1 ComponentStatus: the scheduler and the controllers work while one of them renews the Lease
  * that their leader holds, the store when it has just answered.
  */
-import { names, systemNamespace } from '../../kinds/names.ts';
+
 import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import type { Lease } from '../../kinds/control-plane/lease.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import type { Backend, Call } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 
 /** Kubernetes' names for them, and who leads them here. */
 const leases = { 'controller-manager': 'gantry-controllers', scheduler: 'gantry-scheduler' };

@@ -1,8 +1,9 @@
 /**
  * Kinds that are served like others and not stored: component statuses. They are read and watched with the same verbs as all others.
  */
-import type { AnyKind } from '../../kinds/define-kind.ts';
+
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Verb } from '../access/authorize.ts';
 import type { ResourcePath } from '../http/request-path.ts';

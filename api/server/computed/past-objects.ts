@@ -5,13 +5,13 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { allUnder } from '../objects/all-under.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { versionsKey, versionsPrefix } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
 import { pastBegins } from '../writes/former-namespaces.ts';

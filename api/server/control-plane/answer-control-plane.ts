@@ -2,7 +2,8 @@
  * `GET /control-plane` reports the health of every API server and etcd member; it works without a quorum.
  * `DELETE /control-plane/servers/NAME` removes the etcd member of a dead server. Both are for administrators only.
  */
-import { names } from '../../kinds/names.ts';
+
+import { hostAndPort } from '../../../lib/ip-address.ts';
 import {
   type ApiServerReport,
   type ControlPlaneReport,
@@ -13,8 +14,8 @@ import {
   serversInRecord,
   storeRecord,
 } from '../../kinds/control-plane/control-plane.ts';
+import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { hostAndPort } from '../../../lib/ip-address.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import {
   decideVotes,

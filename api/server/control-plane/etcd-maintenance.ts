@@ -6,10 +6,11 @@
  * healthy. A lock in the store ensures this among API servers. During an alarm etcd accepts no writes, the lock
  * included; there is then no availability left to protect.
  */
-import { ApiError, hasReason } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { freeBytesIn } from '../../store/etcd-disk.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import { type MemberStatus, type ProbedMember, probeMembers } from '../../store/etcd-members.ts';

@@ -3,12 +3,12 @@
  * first asked for and kept until the kind table changes.
  */
 import { createHash } from 'node:crypto';
-import type { AnyKind } from '../../kinds/define-kind.ts';
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
 import { metricsKinds } from '../../kinds/nodes/resource-metrics.ts';
-import { contentTypeOf, negotiate } from '../responses/negotiate.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { sameJson } from '../objects/object-bytes.ts';
+import { contentTypeOf, negotiate } from '../responses/negotiate.ts';
 import {
   aggregatedDiscovery,
   apiGroup,

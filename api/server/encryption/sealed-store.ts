@@ -4,9 +4,10 @@
  *
  * Invariant: a value whose key is lost stays as it is, and stands in nobody's way (unreadable.ts).
  */
+
+import type { Logger } from '../../../lib/logger.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { sealingKeyOf } from '../../meta/sealing-key.ts';
 import type {
   KeyValue,

@@ -2,12 +2,13 @@
  * Looks after what Secrets are encrypted with: finds or makes the first key, encrypts what is still in plain or has a former key, and
  * drops keys that nothing needs any more. All servers do so; who comes second finds nothing to do.
  */
-import { names, systemNamespace } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import { hostAndPort } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import { sealingKeyOf } from '../../meta/sealing-key.ts';
 import type { KeyValue } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';

@@ -3,8 +3,9 @@
  * (many clients write `system%3Aviewer`): so no escaped slash, dot segment or doubled slash can ever mean another
  * object than it shows.
  */
-import { ApiError } from '../../meta/api-error.ts';
+
 import { Memo } from '../../../lib/memo.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
 
 export interface ResourcePath {

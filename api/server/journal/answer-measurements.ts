@@ -33,7 +33,9 @@ export async function answerMeasurements(
   const read = { user, kind: kindsMeasured[asked.of], namespace: namespaceOf(asked) };
   const since = await pastBegins({ cache, store, grants }, read);
   const measured = await readMeasured(store, asked.of, {
-    ...{ fromMs, toMs, isWanted: selectionOf(asked) },
+    fromMs,
+    toMs,
+    isWanted: selectionOf(asked),
     ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
   });
   const { times, things } = stepMs > 0 ? inSteps(measured, stepMs) : measured;
@@ -69,8 +71,12 @@ function questionOf(query: URLSearchParams): Question {
 
 /** The kind that a user must be allowed to read. */
 const kindsMeasured = {
-  ...{ cluster: names.Node, node: names.Node, queue: names.Queue },
-  ...{ namespace: names.Task, job: names.Job, task: names.Task },
+  cluster: names.Node,
+  node: names.Node,
+  queue: names.Queue,
+  namespace: names.Task,
+  job: names.Job,
+  task: names.Task,
 };
 
 function namespaceOf({ of, namespace, name }: Question): string | undefined {

@@ -1,8 +1,8 @@
 /** What of a write is worth a line in the journal. Pure. */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
-import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
+import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { accountOf } from '../../kinds/tasks/task-account.ts';
@@ -53,7 +53,10 @@ function ofEvent(
   if (kind === undefined || name === undefined || quiet.has(reason)) return undefined;
   const node = related?.kind === names.Node.kind ? related.name : source?.host;
   return {
-    ...{ time: timestamp(nowMs), kind, name, what: reason },
+    time: timestamp(nowMs),
+    kind,
+    name,
+    what: reason,
     ...(namespace ? { namespace } : {}),
     ...(uid ? { uid } : {}),
     ...(message ? { message: message.slice(0, 500) } : {}),
@@ -84,7 +87,12 @@ function ofTask(
   const how = failed ? `${reason ?? failed.reason ?? 'Error'}, exit code ${failed.exitCode}` : undefined;
   const { startTime } = task.status;
   return {
-    ...{ time: timestamp(nowMs), kind: names.Task.kind, namespace, name, what: 'Ended', node: nodeName },
+    time: timestamp(nowMs),
+    kind: names.Task.kind,
+    namespace,
+    name,
+    what: 'Ended',
+    node: nodeName,
     message: [phase ?? 'deleted', ...(how === undefined ? whyLeft(task) : [how])].join(': '),
     ...(uid === undefined ? {} : { uid }),
     ...(phase === 'Failed' ? { isWarning: true } : {}),

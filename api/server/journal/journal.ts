@@ -5,11 +5,11 @@
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { deflateRawSync, inflateRaw } from 'node:zlib';
-import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import type { KeyValue, Store } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';
 import { fairShare } from '../objects/fair-share.ts';

@@ -3,8 +3,9 @@
  * the day. Each API server tries; whoever comes first in a minute measures, and the others see that it is there. What is in the
  * store is continued, so that no restart loses more than the minute it falls into.
  */
-import { type MeasuredThing, measuredThings } from '../../kinds/history/measurements.ts';
+
 import { Loop } from '../../../lib/loop.ts';
+import { type MeasuredThing, measuredThings } from '../../kinds/history/measurements.ts';
 import type { Backend } from '../call.ts';
 import { allUnder } from '../objects/all-under.ts';
 import { progressKey } from '../objects/keys.ts';

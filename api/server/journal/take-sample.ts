@@ -1,6 +1,7 @@
 /** What the cluster, its nodes, queues, namespaces, jobs and running tasks use, request and may have at this moment. */
-import { queueLabel } from '../../kinds/jobs/job-labels.ts';
+
 import type { MeasuredThing } from '../../kinds/history/measurements.ts';
+import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
@@ -116,8 +117,10 @@ function heldBy(spec: Task['spec']): Measured {
   const limitOf = (resource: string): number =>
     limits.reduce((sum, each) => sum + (each[resource] ?? Number.POSITIVE_INFINITY), 0);
   return {
-    ...{ cpuRequests: cpu, memoryRequests: memory },
-    ...{ cpuLimits: limitOf('cpu'), memoryLimits: limitOf('memory') },
+    cpuRequests: cpu,
+    memoryRequests: memory,
+    cpuLimits: limitOf('cpu'),
+    memoryLimits: limitOf('memory'),
   };
 }
 

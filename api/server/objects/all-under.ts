@@ -18,7 +18,8 @@ export async function* allUnder(
   const at = revision === undefined ? {} : { revision };
   for (let last = after; ; ) {
     const page = await store.list(prefix, {
-      ...{ limit: pageSize, ...at },
+      limit: pageSize,
+      ...at,
       ...(last === undefined ? {} : { after: last }),
     });
     yield* page.items;

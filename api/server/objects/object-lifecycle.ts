@@ -5,11 +5,12 @@
  *   created ──▶ live ──delete──▶ terminating (grace or finalizers) ──▶ gone
  *                └────────────── delete, nothing to wait for ────────▶ gone
  */
+
+import type { Random } from '../../../lib/random.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
-import type { Random } from '../../../lib/random.ts';
 import { sameJson } from './object-bytes.ts';
 
 export const foregroundFinalizer = 'foregroundDeletion';

@@ -1,16 +1,11 @@
 /** What every cluster has from its first moment: its namespaces, Borg's priority bands, a
  * class of volumes, one of ingresses and one of gateways, and roles for its users.
  */
+
+import { rangeText } from '../../../lib/ip-address.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import {
-  defaultIngressClassAnnotation,
-  ingressController,
-  ownIngressClass,
-} from '../../kinds/networking/ingress-names.ts';
-import { ownServiceRange } from '../../kinds/networking/service-addresses.ts';
 import { gatewayController, ownGatewayClass } from '../../kinds/gateways/gateway-names.ts';
-import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
 import {
   apiVersionOf,
   defaultNamespace,
@@ -19,12 +14,18 @@ import {
   systemNamespace,
 } from '../../kinds/names.ts';
 import {
+  defaultIngressClassAnnotation,
+  ingressController,
+  ownIngressClass,
+} from '../../kinds/networking/ingress-names.ts';
+import { ownServiceRange } from '../../kinds/networking/service-addresses.ts';
+import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
+import {
   defaultClassAnnotation,
   localClassName,
   localProvisioner,
 } from '../../kinds/storage/volume-names.ts';
 import { hasReason } from '../../meta/api-error.ts';
-import { rangeText } from '../../../lib/ip-address.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import {
   autoUpdateAnnotation,

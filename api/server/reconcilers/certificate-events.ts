@@ -1,7 +1,7 @@
 /** Says in time that certificates end: once an hour in the log, and as events of the nodes they are of, or of the cluster. */
 import { createHash } from 'node:crypto';
-import { defaultNamespace, names, systemNamespace } from '../../kinds/names.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { defaultNamespace, names, systemNamespace } from '../../kinds/names.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import { groupNames, nodeNameOf } from '../user.ts';

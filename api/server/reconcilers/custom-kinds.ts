@@ -7,13 +7,13 @@
  * server finds its kinds served.
  */
 
+import { Loop } from '../../../lib/loop.ts';
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
 import { customKinds, storedKind } from '../../kinds/custom/custom-kind.ts';
 import type { CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { customResourceFinalizer, names } from '../../kinds/names.ts';
 import { hasReason } from '../../meta/api-error.ts';
-import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -15,7 +15,9 @@ export function kubernetesServiceAddress({ base }: AddressRange): string {
 export function kubernetesServiceHosts(ranges: readonly AddressRange[], zones: readonly string[]): string[] {
   const inCluster = `${kubernetesServiceName}.default.svc`;
   return [
-    ...[kubernetesServiceName, `${kubernetesServiceName}.default`, inCluster],
+    kubernetesServiceName,
+    `${kubernetesServiceName}.default`,
+    inCluster,
     ...zones.map((zone) => `${inCluster}.${zone}`),
     ...ranges.map(kubernetesServiceAddress),
   ];

@@ -6,14 +6,6 @@
  * is left out when its lease has run out.
  */
 
-import { clusterInfo, clusterInfoOf, publicNamespace } from '../../kinds/access/cluster-info.ts';
-import { defaultNamespace, type KindNames, names } from '../../kinds/names.ts';
-import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
-import {
-  ipv6RangeAnnotation,
-  serviceNameLabel,
-  serviceRangeAnnotation,
-} from '../../kinds/services/service-labels.ts';
 import {
   type AddressRange,
   familyNames,
@@ -23,13 +15,21 @@ import {
   rangeText,
 } from '../../../lib/ip-address.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { clusterInfo, clusterInfoOf, publicNamespace } from '../../kinds/access/cluster-info.ts';
+import { defaultNamespace, type KindNames, names } from '../../kinds/names.ts';
+import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
+import {
+  ipv6RangeAnnotation,
+  serviceNameLabel,
+  serviceRangeAnnotation,
+} from '../../kinds/services/service-labels.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
+import type { RegisteredServer } from '../encryption/secret-keys.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { apiServerKey, apiServerPrefix } from '../objects/keys.ts';
 import { countGeneration } from '../objects/object-lifecycle.ts';
-import type { RegisteredServer } from '../encryption/secret-keys.ts';
 import type { Change } from '../writes/proposal.ts';
 import { ensureObject } from './bootstrap.ts';
 import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-service-names.ts';
@@ -116,8 +116,11 @@ export class KubernetesService {
     await ensureObject(this.#backend, names.Service, {
       metadata: { ...metadata, labels, annotations },
       spec: {
-        ...{ clusterIP, clusterIPs: [clusterIP], ports },
-        ...{ ipFamilies: [familyNames[rangeFamily(range)]], ipFamilyPolicy: 'SingleStack' },
+        clusterIP,
+        clusterIPs: [clusterIP],
+        ports,
+        ipFamilies: [familyNames[rangeFamily(range)]],
+        ipFamilyPolicy: 'SingleStack',
       },
     });
     await this.#change(names.Service, metadata, (old) => ({

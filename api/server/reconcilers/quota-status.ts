@@ -2,12 +2,13 @@
  * Says in the status of every ResourceQuota what is used of it. All API servers count the same, so whoever comes second finds
  * nothing to change.
  */
-import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
-import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
-import { names } from '../../kinds/names.ts';
-import { hasReason } from '../../meta/api-error.ts';
+
 import type { Timer } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { names } from '../../kinds/names.ts';
+import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
+import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
+import { hasReason } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -7,10 +7,10 @@
  * Invariant: a server has one entry there. One that comes back with other keys has ended all tokens of the earlier ones.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { Loop } from '../../../lib/loop.ts';
 import { entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';
 import { reportKey, stepOf, type TokenKeyRotation, tokenKeyRotation } from '../../kinds/access/rotations.ts';
 import { names } from '../../kinds/names.ts';
-import { Loop } from '../../../lib/loop.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { KeyValue, Watch } from '../../store/store.ts';
 import { createTokenKey } from '../access/pki.ts';

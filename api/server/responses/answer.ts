@@ -1,6 +1,7 @@
 /** Objects and lists as answers, in the form the client asked for. Plain JSON goes out as cached bytes. */
-import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
+import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import type { ListMeta } from '../../meta/object-meta.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -1,7 +1,8 @@
 /** Watch events as bytes: one line of JSON each, in the form the client asked for. */
+
+import type { Clock } from '../../../lib/clock.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import type { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Revision } from '../../store/store.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -1,6 +1,7 @@
 /** Errors as answers: always a v1.Status, whatever form was asked for. */
-import { ApiError, asApiError } from '../../meta/api-error.ts';
+
 import type { Logger } from '../../../lib/logger.ts';
+import { ApiError, asApiError } from '../../meta/api-error.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 
 /** A page of a list whose snapshot is gone; `continueToken` goes on in the current state. */

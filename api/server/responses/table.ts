@@ -2,8 +2,9 @@
  * Tables: what `kubectl get` prints. The server computes the cells, so that every client shows a kind in
  * the same way. Also PartialObjectMetadata, the form for clients that only want metadata.
  */
-import type { Column } from '../../kinds/define-kind.ts';
+
 import { humanDuration } from '../../../lib/duration.ts';
+import type { Column } from '../../kinds/define-kind.ts';
 import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import type { IncludeObject } from './negotiate.ts';

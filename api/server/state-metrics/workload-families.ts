@@ -1,4 +1,6 @@
 /** What keeps pods: Kubernetes' workloads, and Gantry's own jobs and queues. */
+
+import { resolveCount } from '../../../lib/percent.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
 import { wantedTasks } from '../../kinds/jobs/job-state.ts';
 import type {
@@ -12,7 +14,6 @@ import type {
 } from '../../kinds/resources.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
-import { resolveCount } from '../../../lib/percent.ts';
 import {
   conditionSamples,
   conditionStatuses,

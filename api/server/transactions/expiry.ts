@@ -1,6 +1,7 @@
 /** Objects that go by themselves (events): leases of the store, shared by all objects of one minute. */
-import { ApiError, hasReason } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
+import { ApiError, hasReason } from '../../meta/api-error.ts';
 import type { Store } from '../../store/store.ts';
 import type { WriteStore } from './transaction-batcher.ts';
 

@@ -5,8 +5,9 @@
  * Invariant: each transaction still succeeds or fails by itself. When a batch fails, the members whose own
  * compares hold go again; when it is refused, each goes again alone; an unknown outcome is that of every member.
  */
-import { hasReason, type Reason } from '../../meta/api-error.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
+import { hasReason, type Reason } from '../../meta/api-error.ts';
 import type {
   Compare,
   KeyValue,

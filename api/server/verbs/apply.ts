@@ -5,7 +5,6 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
-import { objectAnswer } from '../responses/answer.ts';
 import { decideApply, mergeInto, settleOwners } from '../apply/apply.ts';
 import { configurationOf } from '../apply/configuration.ts';
 import { changedFields, fieldsOf, fieldsWithin } from '../apply/extract.ts';
@@ -20,6 +19,7 @@ import type { ApiResponse } from '../http/request.ts';
 import { checkPreconditions, conflict } from '../objects/object-lifecycle.ts';
 import { checkFields, objectOf } from '../objects/object-validation.ts';
 import { patchTypes } from '../patch/patch.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { copyOf, isJsonObject } from '../schema/json-schema.ts';
 import type { Changed } from '../writes/object-store.ts';

@@ -4,9 +4,9 @@
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
-import { type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import type { Call } from '../call.ts';
 import { CachedObject } from '../objects/cached-object.ts';
+import { type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import { type Selection, selectsConverted } from '../watch/selection.ts';
 
 /** The format in which the hub delivers the events that `convertedFrames` reads. */

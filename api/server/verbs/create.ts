@@ -8,7 +8,6 @@ import { admit } from '../admission/admission.ts';
 import { fillAccount } from '../admission/pod-defaults.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { wantsAllotment } from '../admission/service-address.ts';
-import { objectAnswer } from '../responses/answer.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Track, trackerOf } from '../apply/tracking.ts';
 import { placementOf } from '../binding/placement.ts';
@@ -25,6 +24,7 @@ import {
   validateObject,
   warningsOf,
 } from '../objects/object-validation.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { jsonBody } from './body.ts';
 

@@ -7,7 +7,6 @@ import { nodeRefusal } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';
@@ -20,6 +19,7 @@ import {
   notFound,
   stampObject,
 } from '../objects/object-lifecycle.ts';
+import { listAnswer, objectAnswer } from '../responses/answer.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { componentNames, nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';

@@ -7,14 +7,14 @@ import { isNamedByGateway } from '../access/gateway-references.ts';
 import { isNamedByIngress, isProxyMetricsSecret } from '../access/ingress-references.ts';
 import { isReferencedFrom } from '../access/node-references.ts';
 import { nodeRefusal } from '../access/node-restriction.ts';
-import { objectAnswer } from '../responses/answer.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
+import { refuseUnreadable } from '../encryption/unreadable.ts';
 import { readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { refuseUnreadable } from '../encryption/unreadable.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { formerRevisionError, pastBegins, readOf } from '../writes/former-namespaces.ts';
@@ -31,7 +31,9 @@ export async function readObject(call: Call): Promise<CachedObject> {
   const found = await (asOf === undefined
     ? find(call)
     : pastSetting(call.backend, {
-        ...{ kind: served.kind, key: keyOfCall(call), asOf },
+        kind: served.kind,
+        key: keyOfCall(call),
+        asOf,
         since: await pastBegins(call.backend, readOf(call)),
       }));
   const { kind } = served;

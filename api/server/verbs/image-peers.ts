@@ -6,8 +6,8 @@
  */
 
 import { names } from '../../kinds/names.ts';
-import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import type { Node } from '../../kinds/resources.ts';
+import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -5,10 +5,10 @@
  * to admit what was deferred. A unit of a reservation runs nothing: it has its new size at once, or is refused it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { lentNames, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { leftIn, type UnitRoom } from '../../kinds/reservations/reservation-units.ts';
+import { lentNames, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
@@ -24,7 +24,6 @@ import { formatAmount, largerAmounts, type ResourceAmounts } from '../../meta/qu
 import { admit } from '../admission/admission.ts';
 import { admitGrowth } from '../admission/queue-use.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
-import { objectAnswer } from '../responses/answer.ts';
 import { trackUpdate } from '../apply/tracking.ts';
 import { type Call, keyOfCall } from '../call.ts';
 import { decodeJson } from '../http/decode-body.ts';
@@ -34,6 +33,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import { checkPreconditions, conflict, countGeneration } from '../objects/object-lifecycle.ts';
 import { checkFields, objectOf, validateObject } from '../objects/object-validation.ts';
 import { applyPatch } from '../patch/patch.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { type Allocation, sumOf, type TaskAllocation, withoutTask } from '../writes/allocation.ts';
 import type { AllocatedSpace } from '../writes/object-store.ts';

@@ -8,7 +8,6 @@ import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { nodeRefusal } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
-import { objectAnswer } from '../responses/answer.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
@@ -33,6 +32,7 @@ import {
   warningsOf,
 } from '../objects/object-validation.ts';
 import { applyPatch } from '../patch/patch.ts';
+import { objectAnswer } from '../responses/answer.ts';
 import { keepEmptyFields } from '../schema/empty-fields.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { copyOf } from '../schema/json-schema.ts';

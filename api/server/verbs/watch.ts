@@ -2,12 +2,12 @@
 import { ApiError } from '../../meta/api-error.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
-import { representationOf } from '../responses/answer.ts';
-import { bookmarkFrame, type EventFormat, errorFrame, eventFormat } from '../responses/event-format.ts';
 import type { Call } from '../call.ts';
 import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
+import { representationOf } from '../responses/answer.ts';
+import { bookmarkFrame, type EventFormat, errorFrame, eventFormat } from '../responses/event-format.ts';
 import type { KindCache, KindEvent } from '../watch/kind-cache.ts';
 import { parseSelection, type Selection, selects } from '../watch/selection.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';

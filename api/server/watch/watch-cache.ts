@@ -6,10 +6,11 @@
  * dropped; when the watch breaks or the store's revision goes back, everything is listed again and all
  * watchers are sent away with 410. So it is after a restore, of which nobody sees the middle.
  */
-import { ApiError } from '../../meta/api-error.ts';
+
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { ApiError } from '../../meta/api-error.ts';
 import type { KeyValue, Revision, Store, StoreEvent, Watch } from '../../store/store.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import {

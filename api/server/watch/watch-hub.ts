@@ -5,13 +5,14 @@
  * Invariant: a watcher sees each matching event after the revision it joined at exactly once, in order, or
  * its stream ends.
  */
+
+import type { Clock } from '../../../lib/clock.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import type { Revision } from '../../store/store.ts';
-import { bookmarkFrame, type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
+import { bookmarkFrame, type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import type { KindCache, KindEvent, KindListener } from './kind-cache.ts';
 import { type Selection, selects } from './selection.ts';
 import { WatchQueue } from './watch-queue.ts';

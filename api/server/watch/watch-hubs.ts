@@ -1,8 +1,9 @@
 /** The watch hubs of all kinds that somebody has watched, and the loop that sends their bookmarks. */
-import type { AnyKind } from '../../kinds/define-kind.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
 import { kindId } from '../objects/keys.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import type { WatchCache } from './watch-cache.ts';

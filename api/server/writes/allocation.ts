@@ -4,8 +4,8 @@
  * revision the record is exactly the bound tasks that are not over (guarantee R6, R8).
  */
 
-import { asLent } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { reservationOf, takenBesideUnit } from '../../kinds/reservations/reservation-units.ts';
+import { asLent } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { chooseDevices, type DeviceShares, freeOf, gpuMilli, sharesOf } from '../../kinds/tasks/devices.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';

@@ -8,12 +8,12 @@ import { names } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey } from '../../meta/object-meta.ts';
 import type { Operation } from '../../store/store.ts';
+import { refuseUnreadable } from '../encryption/unreadable.ts';
 import { CachedObject, describeValue } from '../objects/cached-object.ts';
 import { allocationKey, storeKey } from '../objects/keys.ts';
 import { encodeObject, withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
 import type { VersionConverter } from '../objects/version-converter.ts';
-import { refuseUnreadable } from '../encryption/unreadable.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import { fitted } from '../transactions/fitted.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
@@ -185,7 +185,9 @@ export class ObjectStore {
           ...(guarded?.compares ?? []),
         ],
         operations: [
-          ...[await this.#put(kind, key, value), ...claims.operations, ...past],
+          await this.#put(kind, key, value),
+          ...claims.operations,
+          ...past,
           ...(guarded?.operations ?? []),
         ],
       });

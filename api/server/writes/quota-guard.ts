@@ -8,6 +8,8 @@
  * count that missed something was begun on an older record, and its transaction fails. Namespaces without quotas have no
  * records.
  */
+
+import { type KindNames, names } from '../../kinds/names.ts';
 import {
   chargedNamespaceOf,
   hardAmounts,
@@ -18,7 +20,6 @@ import {
   usageIn,
 } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
-import { type KindNames, names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';

@@ -2,9 +2,10 @@
  * What is used of each ResourceQuota, kept current by the events of the watch cache: a write that adds to a namespace need
  * not count all that is there. A quota is counted from the moment on when somebody first asks.
  */
+
+import { names, systemNamespace } from '../../kinds/names.ts';
 import { countNames, usageIn } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
-import { names, systemNamespace } from '../../kinds/names.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { CachedObject } from '../objects/cached-object.ts';

@@ -4,11 +4,12 @@
  *
  * Sizes come from the watch cache, so concurrent writes can exceed a limit by their own size. Deletes never come here.
  */
+
+import type { Clock } from '../../../lib/clock.ts';
 import { storageLimitAnnotation } from '../../kinds/access/namespace.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { formatBytes, formatMebibytes, isQuantity, wholeUnits } from '../../meta/quantity.ts';
 import type { Grants } from '../access/grants.ts';

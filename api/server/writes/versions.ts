@@ -8,10 +8,10 @@ import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
 import { type AnyObject, controllerOf, timestamp } from '../../meta/object-meta.ts';
 import type { KeyValue, Operation } from '../../store/store.ts';
+import { whyUnreadable } from '../encryption/unreadable.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId, versionsKey } from '../objects/keys.ts';
 import { sameJson } from '../objects/object-bytes.ts';
-import { whyUnreadable } from '../encryption/unreadable.ts';
 
 /** How long it is known what an object was. */
 export const rememberedSeconds = 30 * 86_400;

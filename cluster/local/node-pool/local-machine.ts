@@ -8,13 +8,16 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
 import { formatAmount, resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
-import { allocatable } from '../../../nodeagent/node/allocatable.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
 import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
+import { allocatable } from '../../../nodeagent/node/allocatable.ts';
 import { ensureCertificates, kubeconfigOf, nodePki } from '../../certificates.ts';
+import { ReservedPorts } from '../../host/ports.ts';
+import { isAlive, signal } from '../../host/process-identity.ts';
+import { readParts } from '../../supervisor.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -24,12 +27,9 @@ import {
 } from '../cluster-home.ts';
 import { withMachineLock } from '../machine-lock.ts';
 import { ensureNamespace, removeNamespace } from '../network.ts';
-import { ReservedPorts } from '../../host/ports.ts';
-import { isAlive, signal } from '../../host/process-identity.ts';
-import { ensureRoutes } from '../routes.ts';
 import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../parts.ts';
 import { planNode } from '../plan.ts';
-import { readParts } from '../../supervisor.ts';
+import { ensureRoutes } from '../routes.ts';
 
 interface Place {
   home: ClusterHome;
@@ -84,8 +84,11 @@ export function returnMachine({ machine: name }: MachineRequest, { home, clock }
     });
     if (node.networkNamespace) await removeNamespace(node.networkNamespace);
     const remains = [
-      ...[nodeDirectory(home, node), nodeRunDirectory(home, node), nodePki(home, name)],
-      ...[kubeconfigOf(home, `node-${name}`), join(home.logs, `node-${name}.log`)],
+      nodeDirectory(home, node),
+      nodeRunDirectory(home, node),
+      nodePki(home, name),
+      kubeconfigOf(home, `node-${name}`),
+      join(home.logs, `node-${name}.log`),
     ];
     for (const path of remains) await rm(path, { recursive: true, force: true });
     await writeJson(home.recordFile, { ...record, nodes: others });

@@ -1,10 +1,10 @@
 /** Process entry of `local-machine`: `main.js <cluster> <gantry home>`, with a request of a node pool on its standard input. */
 import { text } from 'node:stream/consumers';
-import { systemClock } from '../../../lib/clock.ts';
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
-import { runProcess } from '../../../lib/process-life.ts';
 import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { runProcess } from '../../../lib/process-life.ts';
 import { createSimulatedMachine } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import { clusterHome, readRecord } from '../cluster-home.ts';
 import { fetchMachine, returnMachine } from './local-machine.ts';

@@ -41,9 +41,12 @@ export async function sendMail(
           // Else whoever is on the way could say that the server has none, and read the password.
           requireTLS: true,
         }),
-    ...{ connectionTimeout: timeoutMs, greetingTimeout: timeoutMs, socketTimeout: timeoutMs },
+    connectionTimeout: timeoutMs,
+    greetingTimeout: timeoutMs,
+    socketTimeout: timeoutMs,
     // What users wrote is text: it names no files or addresses to send along.
-    ...{ disableFileAccess: true, disableUrlAccess: true },
+    disableFileAccess: true,
+    disableUrlAccess: true,
   });
   try {
     const [, domain = ''] = domainOf.exec(from) ?? [];

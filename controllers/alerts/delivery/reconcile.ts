@@ -5,7 +5,6 @@
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
-import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { undefinedIfNotFound, messageOf as wordsOfError } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -15,6 +14,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../../client/controller.ts';
+import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { isWritten } from '../../ignoring-changes.ts';
 import { wordsOf } from '../../node-pool/provider/request.ts';
 import { outgoing, outgoingReads } from '../../outgoing/outgoing.ts';
@@ -109,7 +109,10 @@ async function deliver(
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
     const way = {
-      ...{ namespace, client, signal, nowMs: clock.now() },
+      namespace,
+      client,
+      signal,
+      nowMs: clock.now(),
       outgoing: outgoing({ namespace, allowed }, context),
     };
     const outcome: Outcome = await send(known, messageOf(told), way).then(

@@ -4,10 +4,10 @@
  */
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
+import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
-import type { Client } from '../../../client/client.ts';
 
 const missingPauseMs = 1_000;
 const usualPauseMs = 10_000;

@@ -2,12 +2,12 @@
 import { serviceAuthority } from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
-import { Loop } from '../../../lib/loop.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { type Change, Informer } from '../../../client/informer.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { metricsSecretKey, metricsTokenDigest } from '../metrics-token.ts';
 import type { Routes } from '../routes.ts';
 import { isOnlyReport } from '../summary.ts';

@@ -1,7 +1,8 @@
 /** The program `gantry-ingress`, which runs beside HAProxy in each task of the way in (../proxy-job.ts): for all Ingresses, or for `--gateway NAMESPACE/NAME`. */
-import { systemClock as clock } from '../../../lib/clock.ts';
+
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
+import { systemClock as clock } from '../../../lib/clock.ts';
 import { runProcess, terminated } from '../../../lib/process-life.ts';
 import { stderrLogger as logger } from '../../../lib/stderr-logger.ts';
 import { askWith } from './control-socket.ts';

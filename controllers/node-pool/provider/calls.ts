@@ -3,11 +3,12 @@
  * pool is looked at again. Nothing rests on what is remembered here; a call that is forgotten is made again, for the same
  * machine.
  */
-import { durationMs } from '../../../lib/duration.ts';
+
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
-import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Client } from '../../../client/client.ts';
+import { durationMs } from '../../../lib/duration.ts';
+import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { programProblem, runProgram } from '../../operator-program.ts';
 import type { Answer } from '../machine-step.ts';
 import { environmentOf, machineRequest, readAnswer, type Verb } from './request.ts';

@@ -4,8 +4,8 @@
  */
 import { request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
-import { systemNamespace } from '../../../api/kinds/names.ts';
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
+import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason, messageOf } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';

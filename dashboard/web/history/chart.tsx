@@ -41,7 +41,8 @@ export function Chart(props: ChartProps) {
     const made = new uPlot(
       {
         ...options,
-        ...{ width: element.clientWidth, height },
+        width: element.clientWidth,
+        height,
         hooks: {
           ...options.hooks,
           setCursor: [(self) => pointAt(self.cursor.idx ?? null)],

@@ -42,7 +42,10 @@ export function plotOptions({
     series: [
       {},
       ...lines.map(({ label, colour, isDashed }) => ({
-        ...{ label, stroke: colourOf(colour), width: isDashed ? 1 : 2, points: { show: false } },
+        label,
+        stroke: colourOf(colour),
+        width: isDashed ? 1 : 2,
+        points: { show: false },
         ...(isDashed ? { dash: [5, 4] } : {}),
       })),
       ...(hasBand ? [bandSeries, bandSeries] : []),

@@ -4,8 +4,8 @@ import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { Actions } from '../actions.tsx';
 import { FullnessBar } from '../bars.tsx';
 import { type NodeMetrics, nodeFullness, requestsText } from '../figures.ts';
-import { Answer, Table, TaskName } from '../parts.tsx';
 import { Past } from '../history/past.tsx';
+import { Answer, Table, TaskName } from '../parts.tsx';
 import { usePolled, usePolledList } from '../polled.ts';
 
 export function NodePage({ name }: { name: string }) {

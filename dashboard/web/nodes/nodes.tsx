@@ -13,8 +13,16 @@ import { placeLabels } from './node-places.ts';
 const mostTiles = 60;
 const everyMs = 10_000;
 const properties = [
-  ...['labels', ...Object.values(placeLabels), 'spec', 'unschedulable'],
-  ...['status', 'conditions', 'type', 'allocatable', 'cpu', 'memory'],
+  'labels',
+  ...Object.values(placeLabels),
+  'spec',
+  'unschedulable',
+  'status',
+  'conditions',
+  'type',
+  'allocatable',
+  'cpu',
+  'memory',
 ];
 
 export function Nodes() {

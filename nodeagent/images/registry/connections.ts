@@ -12,8 +12,8 @@ import {
 import { Agent, request as httpsRequest } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import { ApiError, messageOf } from '../../../api/meta/api-error.ts';
-import { isLoopback } from '../../../lib/ip-address.ts';
 import { machineCertificates } from '../../../client/access/machine-certificates.ts';
+import { isLoopback } from '../../../lib/ip-address.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
 
 export interface Exchange {

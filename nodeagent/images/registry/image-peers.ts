@@ -8,12 +8,12 @@
  */
 import { rm } from 'node:fs/promises';
 import { Node } from '../../../api/kinds/resources.ts';
-import { type Clock, systemClock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import type { Client } from '../../../client/client.ts';
 import { objectPath, withQuery } from '../../../client/resource-path.ts';
 import { type AgentPlace, requestNode } from '../../../client/transport/node-request.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import type { Descriptor } from '../image-manifest.ts';
 import { type Download, downloadBlob } from './download.ts';
 

@@ -50,7 +50,9 @@ export class OtlpExport implements LogDestination {
     const { url, headersFile, logger } = this.#options;
     const own = headersFile === undefined ? [] : headersIn(await readFile(headersFile, 'utf8'), headersFile);
     const answer = await fetch(url, {
-      ...{ method: 'POST', redirect: 'error', signal: AbortSignal.timeout(timeoutMs) },
+      method: 'POST',
+      redirect: 'error',
+      signal: AbortSignal.timeout(timeoutMs),
       headers: [...own, ['content-type', 'application/json'], ['content-encoding', 'gzip']],
       body: new Uint8Array(await promisify(gzip)(JSON.stringify(this.#requestOf(log, piece)))),
     }).catch((error: Error) => {

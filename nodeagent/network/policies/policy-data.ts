@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import { NetworkPolicy } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
-import type { Clock } from '../../../lib/clock.ts';
-import { familyOf } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { replaceFile } from '../../../client/access/shared-file.ts';
 import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
 import { ObjectCache, type ObjectReader } from '../../../client/object-cache.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { familyOf } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
 import type { ServiceData } from '../service-data.ts';
 
 export interface PolicyDataOptions {

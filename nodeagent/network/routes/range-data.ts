@@ -12,12 +12,12 @@ import {
   readNodeRanges,
 } from '../../../api/kinds/nodes/node-ranges.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
-import type { Clock } from '../../../lib/clock.ts';
-import { overlap, parseRange } from '../../../lib/ip-address.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { replaceFile } from '../../../client/access/shared-file.ts';
 import type { Client } from '../../../client/client.ts';
 import { Informer } from '../../../client/informer.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { overlap, parseRange } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
 
 export interface RangeDataOptions {
   client: Client;

@@ -75,8 +75,14 @@ export class ProcessHolders {
     if (!existsSync(rootfs)) makeSkeleton(rootfs);
     const { userRange } = sharedProcesses ?? {};
     return {
-      ...{ cid, cgroupPath, logPath: '/dev/null', hostname: 'holder', args: firstProcess('/usr/bin') },
-      ...{ env: [], workingDir: '/', user: { uid: nobody, gid: nobody } },
+      cid,
+      cgroupPath,
+      logPath: '/dev/null',
+      hostname: 'holder',
+      args: firstProcess('/usr/bin'),
+      env: [],
+      workingDir: '/',
+      user: { uid: nobody, gid: nobody },
       root: { from: 'image', rootfs, digest: '' },
       readOnlyRoot: true,
       mounts: [{ source: '/usr', destination: '/usr', readOnly: true }],

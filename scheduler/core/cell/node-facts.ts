@@ -1,8 +1,8 @@
 /** A node as the core sees it, and which changes of a node can help a waiting task. */
 
-import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Node, Taint } from '../../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';

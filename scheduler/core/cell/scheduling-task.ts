@@ -3,13 +3,13 @@
  * First step on the way: Task → SchedulingTask → queue → scheduleTask → node.
  */
 
-import { asLent } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
-import type { Gang } from '../../../api/kinds/scheduling/gang.ts';
 import {
   patientAnnotation,
   reservationFor,
   reservationOf,
 } from '../../../api/kinds/reservations/reservation-units.ts';
+import type { Gang } from '../../../api/kinds/scheduling/gang.ts';
+import { asLent } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
@@ -18,9 +18,9 @@ import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
 import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts';
-import { JsonMemo } from '../../../lib/memo.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { JsonMemo } from '../../../lib/memo.ts';
 import { workOf } from './crash-record.ts';
 import type { GpuDemand } from './gpu-demand.ts';
 import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } from './task-identity.ts';

@@ -6,18 +6,19 @@
  *
  * Pure: the same trace, policy and seed give the same result.
  */
+
+import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
-import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
-import type { Profile } from '../../core/profile.ts';
-import { Heap } from '../../heap.ts';
 import { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
 import type { Pool } from '../../cluster-autoscaler/pool.ts';
 import { membersOf } from '../../cluster-autoscaler/pool-scaler.ts';
+import { nodeFacts } from '../../core/cell/node-facts.ts';
+import type { Profile } from '../../core/profile.ts';
+import { Heap } from '../../heap.ts';
 import type { SimTask } from '../trace.ts';
 import { type Fate, Work } from '../work.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';

@@ -5,8 +5,8 @@
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
+import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { SimTask } from '../trace.ts';
 import { CheapestRoom } from './cheapest-room.ts';
 import type { SimPool } from './elastic-simulation.ts';

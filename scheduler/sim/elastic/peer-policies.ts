@@ -7,13 +7,13 @@
  *   Karpenter            whatever fits elsewhere, at once, a tenth of the nodes at a time (its page on disruption)
  */
 import type { Task } from '../../../api/kinds/resources.ts';
-import type { Profile } from '../../core/profile.ts';
-import { decideGroup } from '../../library/node-groups.ts';
 import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
 import { Emptying, type EmptyingRules } from '../../cluster-autoscaler/emptying.ts';
 import type { Pool, PoolDecision } from '../../cluster-autoscaler/pool.ts';
 import { type Look, membersOf, PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
 import { Trial } from '../../cluster-autoscaler/trial.ts';
+import type { Profile } from '../../core/profile.ts';
+import { decideGroup } from '../../library/node-groups.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
 interface Resting {

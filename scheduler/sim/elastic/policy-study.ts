@@ -6,10 +6,10 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
-import { Profile } from '../../core/profile.ts';
 import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
 import { PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
+import { nodeFacts } from '../../core/cell/node-facts.ts';
+import { Profile } from '../../core/profile.ts';
 import { quantile } from '../quantile.ts';
 import type { SimTask } from '../trace.ts';
 import type { Fate } from '../work.ts';
@@ -98,13 +98,11 @@ export function studyPolicies(all: readonly SimTask[], options: StudyOptions): L
   const [only, ...others] = pools;
   const isOneKind = only !== undefined && others.length === 0;
   return {
-    ...{
-      load,
-      tasks: trace.length,
-      leftOut: all.length - trace.length,
-      leastMachineHours: least / 3600,
-      rows,
-    },
+    load,
+    tasks: trace.length,
+    leftOut: all.length - trace.length,
+    leastMachineHours: least / 3600,
+    rows,
     ...(isOneKind
       ? { knownEndsMachineHours: knownEndsMachineSeconds(trace, only, untilSeconds) / 3600 }
       : {}),

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { Pulse } from '../../../api/meta/streams/pulse.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 const pulseOf = (answers: boolean) => {
   const clock = new VirtualClock();

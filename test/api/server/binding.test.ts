@@ -1,12 +1,12 @@
 /** Binding (guarantee R6): the sum of bound requests never exceeds what a node has, at any revision. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { stores } from '../../kit/stores.ts';
 import { addNode, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 

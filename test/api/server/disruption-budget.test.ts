@@ -1,8 +1,8 @@
 /** Voluntary disruption keeps to the budgets of jobs, through however many servers it comes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { sleep, systemClock } from '../../../lib/clock.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
+import { sleep, systemClock } from '../../../lib/clock.ts';
 import { stores } from '../../kit/stores.ts';
 import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 

@@ -1,9 +1,9 @@
 /** What is remembered of the cluster's life: its journal, and what objects were at a moment of the past. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { JournalEntry } from '../../../api/kinds/history/journal-entry.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { boundJournal } from '../../../api/server/journal/journal.ts';
 import { journalPrefix } from '../../../api/server/objects/keys.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
@@ -39,7 +39,10 @@ it('has who changed what, what events tell, and how tasks ended', async () => {
   for (const reason of ['BackOff', 'Pulled'])
     await server.post('/api/v1/namespaces/default/events', {
       metadata: { name: reason.toLowerCase() },
-      ...{ involvedObject, reason, type: 'Warning', message: 'again' },
+      involvedObject,
+      reason,
+      type: 'Warning',
+      message: 'again',
     });
   const allocatable = { cpu: '4', memory: '4Gi', pods: '10' };
   await server.post('/api/v1/nodes', { metadata: { name: 'n1' } }, { user: nodeUser('n1') });
@@ -186,7 +189,10 @@ it('knows the node of what events tell, and of a task only those containers that
     server.post('/api/v1/namespaces/default/events', {
       metadata: { name },
       involvedObject: { kind: 'Task', namespace: 'default', name: 'placed-0-0' },
-      ...{ reason: name, type: 'Normal', message: name, ...more },
+      reason: name,
+      type: 'Normal',
+      message: name,
+      ...more,
     });
   await event('placed', { related: { kind: 'Node', name: 'n7' } });
   await event('killed', { source: { component: 'gantry-node', host: 'n7' } });

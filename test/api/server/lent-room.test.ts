@@ -1,12 +1,12 @@
 /** Lent room (guarantee R6 for each band): lent tasks never take from what others may count on. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Node } from '../../../api/kinds/nodes/node.ts';
-import { type Random, seededRandom } from '../../../lib/random.ts';
+import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
+import { type Random, seededRandom } from '../../../lib/random.ts';
 import { type Answer, addNode, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 const plans = '/apis/gantry.dev/v1/plans';

@@ -1,9 +1,9 @@
 /** A day of measurements: what is kept of it, through restarts and beside other servers, and who may read it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Measurements } from '../../../api/kinds/history/measurements.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { readMeasured } from '../../../api/server/journal/read-measurements.ts';
 import { measurementPrefix } from '../../../api/server/objects/keys.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { measuredAgents } from '../../kit/measured-agents.ts';
 import { nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
@@ -76,7 +76,10 @@ it('has what nodes, jobs and tasks used, requested and may have', async () => {
     ]);
   };
   const task = {
-    ...{ cpu: 100, cpuRequests: 200, memoryRequests: mebibytes(64), memoryLimits: mebibytes(128) },
+    cpu: 100,
+    cpuRequests: 200,
+    memoryRequests: mebibytes(64),
+    memoryLimits: mebibytes(128),
     memory: Number(mebibytes(32).toPrecision(3)),
   };
   expect(await valuesOf('of=task&namespace=default&job=web')).toEqual([
@@ -87,8 +90,12 @@ it('has what nodes, jobs and tasks used, requested and may have', async () => {
     [
       'default/web',
       {
-        ...{ cpu: 200, cpuRequests: 400, memoryRequests: mebibytes(128), memoryLimits: mebibytes(256) },
-        ...{ memory: Number(mebibytes(64).toPrecision(3)), running: 2 },
+        cpu: 200,
+        cpuRequests: 400,
+        memoryRequests: mebibytes(128),
+        memoryLimits: mebibytes(256),
+        memory: Number(mebibytes(64).toPrecision(3)),
+        running: 2,
       },
     ],
   ]);

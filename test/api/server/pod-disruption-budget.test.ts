@@ -157,7 +157,9 @@ it('counts from what a Deployment wants where its Pods are made by Kubernetes', 
   const apps = '/apis/apps/v1/namespaces/default';
   const owned = async (kind: string, owners: object[]): Promise<object> => {
     const { body } = await server.post(`${apps}/${kind.toLowerCase()}s`, {
-      ...{ apiVersion: 'apps/v1', kind, metadata: { name: 'theirs', ownerReferences: owners } },
+      apiVersion: 'apps/v1',
+      kind,
+      metadata: { name: 'theirs', ownerReferences: owners },
       spec: { replicas: 3, selector, template },
     });
     return { apiVersion: 'apps/v1', kind, name: 'theirs', uid: body.metadata.uid, controller: true };

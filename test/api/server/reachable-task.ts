@@ -1,8 +1,8 @@
 /** An API server that reaches a task on a real node agent, so that what listens on this machine is behind its ports. */
 import { tmpdir } from 'node:os';
-import { silentLogger } from '../../../lib/logger.ts';
 import { issueCertificate } from '../../../api/server/access/pki.ts';
 import { createAgentClient } from '../../../api/server/agents/agent-client.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { AgentServer } from '../../../nodeagent/server.ts';
 import { StreamServer } from '../../../nodeagent/streams/stream-server.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';

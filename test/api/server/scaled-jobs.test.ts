@@ -102,7 +102,8 @@ describe('a job that scales', () => {
     const scale = { max: 5, behavior: { scaleDown: { stabilizationWindowSeconds: 60 } } };
     const { body } = await server.post(jobs, draft('behaving', scale));
     expect(body.spec.scale.behavior.scaleDown).toEqual({
-      ...{ stabilizationWindowSeconds: 60, selectPolicy: 'Max' },
+      stabilizationWindowSeconds: 60,
+      selectPolicy: 'Max',
       policies: [{ type: 'Percent', value: 100, periodSeconds: 15 }],
     });
   });

@@ -1,12 +1,12 @@
 /** Service accounts and their tokens: asked for, used, reviewed, and ended with the account, by hand and by kubectl. */
 import { createHash, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { createAuthenticator, parseTokenTable } from '../../../api/server/access/authenticate.ts';
 import { createTokenKey } from '../../../api/server/access/pki.ts';
 import type { TokenKeys } from '../../../api/server/access/service-account-tokens.ts';
 import type { ApiRequest } from '../../../api/server/http/request.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { addNode, admin, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 const accounts = '/api/v1/namespaces/default/serviceaccounts';

@@ -1,14 +1,14 @@
 /** A real API server in this process over a real store, and short ways to talk to it. */
 import { builtinKinds } from '../../../api/kinds/registry.ts';
-import { systemClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
-import { seededRandom } from '../../../lib/random.ts';
 import { createAuthenticator } from '../../../api/server/access/authenticate.ts';
 import { type ApiServer, type ApiServerOptions, createApiServer } from '../../../api/server/server.ts';
 import type { User } from '../../../api/server/user.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { seededRandom } from '../../../lib/random.ts';
 
 export const admin: User = { name: 'gantry-admin', groups: ['system:masters', 'system:authenticated'] };
 

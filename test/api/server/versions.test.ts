@@ -1,8 +1,8 @@
 /** What is kept of the past of objects, and how much of it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { versionPrefix } from '../../../api/server/objects/keys.ts';
-import { fitted } from '../../../api/server/transactions/fitted.ts';
 import { removeOldVersions } from '../../../api/server/reconcilers/old-versions.ts';
+import { fitted } from '../../../api/server/transactions/fitted.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 let server: TestServer;

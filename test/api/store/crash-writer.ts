@@ -2,9 +2,10 @@
  * A process to be killed: writes pairs of keys to an embedded store, 32 at a time, and says of each what
  * was acknowledged: one line `revision first second value`.
  */
+
+import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import { put, write } from './backend.ts';
 
 const [directory = '', round = ''] = process.argv.slice(2);

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, expect, test } from 'vitest';
+import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { seededRandom } from '../../../lib/random.ts';
-import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 const writerFile = new URL('./crash-writer.ts', import.meta.url).pathname;

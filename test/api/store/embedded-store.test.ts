@@ -2,10 +2,10 @@ import { chmod, mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import type { Store } from '../../../api/store/store.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { put, remove, write } from './backend.ts';
 import { storeContract } from './contract.ts';
 

@@ -1,11 +1,11 @@
 /** Three members: what a leader's death and a lost quorum look like from the store. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
+import { EtcdStore } from '../../../api/store/etcd-store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { seededRandom } from '../../../lib/random.ts';
-import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
-import { EtcdStore } from '../../../api/store/etcd-store.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
 import { leastMs } from '../../kit/time-spent.ts';
 import { put, write } from './backend.ts';

@@ -4,11 +4,11 @@
  */
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { EtcdStore } from '../../../api/store/etcd-store.ts';
+import type { Revision, Store } from '../../../api/store/store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { seededRandom } from '../../../lib/random.ts';
-import { EtcdStore } from '../../../api/store/etcd-store.ts';
-import type { Revision, Store } from '../../../api/store/store.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
 import { FaultProxy } from '../../kit/fault-proxy.ts';
 import { freePorts } from '../../kit/free-port.ts';

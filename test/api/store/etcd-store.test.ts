@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { EtcdStore } from '../../../api/store/etcd-store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { EtcdStore } from '../../../api/store/etcd-store.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
 import { put, write } from './backend.ts';
 import { storeContract } from './contract.ts';

@@ -3,11 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Etcd3, Range } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { systemClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
-import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../../api/server/access/pki.ts';
+import {
+  createCertificateAuthority,
+  issueCertificate,
+  type KeyPair,
+} from '../../../api/server/access/pki.ts';
 import { openStore } from '../../../api/store/open-store.ts';
 import type { Store } from '../../../api/store/store.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
 import { put, write } from './backend.ts';
 import { WatchRecorder } from './watch-recorder.ts';

@@ -8,9 +8,9 @@
  *   - the watch is exactly the acknowledged writes, plus some whose outcome nobody knows
  */
 import { hasReason } from '../../../api/meta/api-error.ts';
-import type { Random } from '../../../lib/random.ts';
 import type { Revision, Store, StoreEvent } from '../../../api/store/store.ts';
 import { eventKey, eventRevision } from '../../../api/store/store-event.ts';
+import type { Random } from '../../../lib/random.ts';
 import { compareAndPut } from './backend.ts';
 
 export interface RecordedOperation {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { put, write } from './backend.ts';
 import { storeContract } from './contract.ts';
 

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { openStore, parseStoreAddress } from '../../../api/store/open-store.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { openStore, parseStoreAddress } from '../../../api/store/open-store.ts';
 import { reasonOf } from '../../reason-of.ts';
 import { put, write } from './backend.ts';
 

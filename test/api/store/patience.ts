@@ -1,6 +1,7 @@
 /** Waiting for real servers without guessing how long they take. */
-import { systemClock } from '../../../lib/clock.ts';
+
 import type { Revision, Store } from '../../../api/store/store.ts';
+import { systemClock } from '../../../lib/clock.ts';
 
 /** Resolves when the key exists. */
 export function untilExists(from: Store, key: string): Promise<void> {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import { startCompaction } from '../../../api/store/periodic-compaction.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { put, write } from './backend.ts';
 
 const fiveMinutesMs = 300_000;

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Resource } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import { testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const archives = join(import.meta.dirname, 'released');
 

@@ -2,9 +2,9 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import type { CommandContext } from '../../../cli/command.ts';
 import { workOnNodes } from '../../../cli/nodes/node-work.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 const node = (name: string): Node => ({ metadata: { name } }) as Node;
 

@@ -9,8 +9,11 @@ it('remove keeps the volumes of a node, and names their claims', async () => {
   const { client } = line.cluster;
   await client.create(Node, { metadata: { name: 'old' } });
   const spec = {
-    ...{ accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, local: { path: '/data' } },
-    ...{ nodeAffinity: affinityTo('old'), claimRef: { namespace: 'shop', name: 'data', uid: 'u1' } },
+    accessModes: ['ReadWriteOnce'],
+    capacity: { storage: '1Gi' },
+    local: { path: '/data' },
+    nodeAffinity: affinityTo('old'),
+    claimRef: { namespace: 'shop', name: 'data', uid: 'u1' },
   };
   await client.create(PersistentVolume, { metadata: { name: 'pvc-1' }, spec } as never);
   const { code, err } = await line.gantry('remove node/old');

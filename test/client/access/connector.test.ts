@@ -12,7 +12,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import {
   createCertificateAuthority,
   issueCertificate,
@@ -22,6 +21,7 @@ import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import type { KubeconfigUser } from '../../../client/access/kubeconfig-fields.ts';
 import { connect, type HttpClient } from '../../../client/http-client.ts';
 import { requestNode } from '../../../client/transport/node-request.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 let directory: string;
 let authority: KeyPair;

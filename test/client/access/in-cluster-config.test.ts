@@ -2,9 +2,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { Credentials } from '../../../client/access/credentials.ts';
 import { inClusterConfig } from '../../../client/access/in-cluster-config.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 const env = { KUBERNETES_SERVICE_HOST: 'fd00::1', KUBERNETES_SERVICE_PORT: '7443' };
 let directory: string;

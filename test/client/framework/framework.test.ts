@@ -1,9 +1,9 @@
 /** A program's framework beside a master that a test plays: what it hears, what it says, and when. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { type FrameworkOffer, type FrameworkProgram, framework } from '../../../client/index.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { type FrameworkOffer, type FrameworkProgram, framework } from '../../../client/index.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { FakeMaster } from './fake-master.ts';
 

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { loadConfigFile } from '../../../client/access/kubeconfig.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../../client/access/kubeconfig-file.ts';
 import { connect, type HttpClient } from '../../../client/http-client.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { patience } from '../../kit/eventually.ts';
 import { type TestAuthority, testAuthority } from '../../kit/test-authority.ts';
 

@@ -1,8 +1,8 @@
 /** A server that says 429, on a virtual clock. */
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { PatientTransport } from '../../../client/transport/patient-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest } from '../../../client/transport/transport.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 const request: TransportRequest = { method: 'POST', path: '/apis', headers: {}, body: '{}' };
 

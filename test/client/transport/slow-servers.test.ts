@@ -5,13 +5,13 @@
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { sleep, VirtualClock } from '../../../lib/clock.ts';
-import { silentLogger as logger } from '../../../lib/logger.ts';
-import { seededRandom } from '../../../lib/random.ts';
 import { HttpClient } from '../../../client/http-client.ts';
 import { Reflector } from '../../../client/reflector.ts';
 import { FailoverTransport } from '../../../client/transport/failover-transport.ts';
 import type { Transport, TransportRequest } from '../../../client/transport/transport.ts';
+import { sleep, VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
+import { seededRandom } from '../../../lib/random.ts';
 
 const backlog = 200;
 const deadlineMs = 30_000;
@@ -106,7 +106,8 @@ async function cluster({ clients, watchesEach }: { clients: number; watchesEach:
   const sink = { replace: () => {}, apply: () => {} };
   const reflectors = Array.from({ length: clients }).flatMap(() => {
     const transport = new FailoverTransport({
-      ...{ clock, random },
+      clock,
+      random,
       config: { server: 'https://a.test', servers: urls, namespace: 'default' },
       openTransport: ({ server = '' }) => servers[urls.indexOf(server)]!.open(),
     });

@@ -7,9 +7,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ConfigMap, Node, Secret } from '../../../api/kinds/resources.ts';
 import { certificatesIn } from '../../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../../api/meta/certificates/trust.ts';
-import { type Clock, systemClock } from '../../../lib/clock.ts';
-import { silentLogger as logger } from '../../../lib/logger.ts';
-import { Loop } from '../../../lib/loop.ts';
 import { issueCertificate } from '../../../api/server/access/pki.ts';
 import { readCredentialsRecord } from '../../../client/access/credentials-record.ts';
 import { createJoinToken } from '../../../client/access/join-tokens.ts';
@@ -22,7 +19,6 @@ import {
 } from '../../../client/access/requested-certificate.ts';
 import type { Client } from '../../../client/client.ts';
 import { readKeyPair } from '../../../cluster/certificates.ts';
-import { writeJson } from '../../../cluster/local/cluster-home.ts';
 import { renewAdmin } from '../../../cluster/credentials/renew-admin.ts';
 import { finishCaRotation, rotateCa } from '../../../cluster/credentials/rotate-ca.ts';
 import type { RotationContext } from '../../../cluster/credentials/rotation-progress.ts';
@@ -33,7 +29,11 @@ import { createMachineHome, type MachineHome, machineHome } from '../../../clust
 import { authorityIn } from '../../../cluster/install/machine-parts.ts';
 import { writeIdentity } from '../../../cluster/install/node-identity.ts';
 import { tellMember } from '../../../cluster/install/store-directory.ts';
+import { writeJson } from '../../../cluster/local/cluster-home.ts';
 import { issue, parseRequest } from '../../../controllers/certificate-signer/authority.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
 import { CredentialsWatch } from '../../../nodeagent/credentials/credentials-watch.ts';
 import { followCaRotation } from '../../../nodeagent/credentials/follow-rotations.ts';
 import { addNode, TestServer } from '../../api/server/test-server.ts';
@@ -148,7 +148,11 @@ async function followAsNode(first: MachineHome): Promise<Loop> {
 }
 
 const context = (more: Partial<RotationContext> = {}): RotationContext => ({
-  ...{ client: plane.client, clock, output, timeoutMs: 90_000, skip: [] },
+  client: plane.client,
+  clock,
+  output,
+  timeoutMs: 90_000,
+  skip: [],
   ...more,
 });
 const bundles = () =>

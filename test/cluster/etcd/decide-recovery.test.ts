@@ -4,7 +4,11 @@ import { type Peer, recoveryRefusal } from '../../../cluster/etcd/decide-recover
 
 const own = { name: 'm1', isLearner: false, hasQuorum: false, raftIndex: 10 };
 const peer = (name: string, changes: Partial<Peer> = {}): Peer => ({
-  ...{ name, isLearner: false, hasQuorum: false, raftIndex: undefined, isRunning: false },
+  name,
+  isLearner: false,
+  hasQuorum: false,
+  raftIndex: undefined,
+  isRunning: false,
   ...changes,
 });
 const threeLost = [peer('m3'), peer('m4'), peer('m5')];

@@ -5,8 +5,6 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { systemClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
 import { membersOf, probeMembers } from '../../../api/store/etcd-members.ts';
@@ -19,9 +17,11 @@ import {
   type StoreMember,
   storeUrl,
 } from '../../../cluster/etcd/store-member.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { put, write } from '../../api/store/backend.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
-import { put, write } from '../../api/store/backend.ts';
 
 let directory: string;
 let members: StoreMember[];

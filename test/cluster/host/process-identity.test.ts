@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../lib/clock.ts';
 import { identify, isAlive, signal, terminate } from '../../../cluster/host/process-identity.ts';
+import { systemClock } from '../../../lib/clock.ts';
 
 const children: ChildProcess[] = [];
 

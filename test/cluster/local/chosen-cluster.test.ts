@@ -2,7 +2,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type ChoiceEnvironment, clusterThere, clusterToStart } from '../../../cluster/local/chosen-cluster.ts';
+import {
+  type ChoiceEnvironment,
+  clusterThere,
+  clusterToStart,
+} from '../../../cluster/local/chosen-cluster.ts';
 
 let environment: ChoiceEnvironment;
 beforeEach(() => {

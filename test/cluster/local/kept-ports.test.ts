@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
-import { KeptPorts, partHasPort } from '../../../cluster/local/kept-ports.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { identify } from '../../../cluster/host/process-identity.ts';
+import { KeptPorts, partHasPort } from '../../../cluster/local/kept-ports.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
 const kept = new KeptPorts();

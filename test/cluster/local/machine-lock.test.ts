@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../lib/clock.ts';
 import { withMachineLock } from '../../../cluster/local/machine-lock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 
 it('of all who want the machine at once, one has it at a time, also after one that failed', async () => {
   let holders = 0;

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
+import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
 import { partsOf } from '../../../cluster/local/parts.ts';
 import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
 import { freePorts } from '../../kit/free-port.ts';

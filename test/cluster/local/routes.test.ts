@@ -30,12 +30,14 @@ test('nodes have a way out and to the tasks of the others, and the machine has o
 test('nodes with IPv6 have the same ways there, but none out', () => {
   const dual = (index: number) => ({
     ...node(index),
-    ...{ secondAddress: `fd01::1${index}`, secondTaskCidr: `fd01:0:0:10${index}::/64` },
+    secondAddress: `fd01::1${index}`,
+    secondTaskCidr: `fd01:0:0:10${index}::/64`,
   });
   const networks = { bridge: { ...bridge, prefix: 'fd01:0:0' }, nodes: [dual(1), dual(2)] };
   const tables = routeTables({ ...networks, serviceRange: '10.112.64.0/18' });
   expect(tables[0]?.gateways).toEqual({
-    ...{ default: '10.200.0.1', '10.88.2.0/24': '10.200.0.12' },
+    default: '10.200.0.1',
+    '10.88.2.0/24': '10.200.0.12',
     'fd01:0:0:102::/64': 'fd01::12',
   });
   expect(tables[2]?.gateways).toEqual({

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, Node } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { type ClusterHome, clusterHome, createHome, writeJson } from '../../../cluster/local/cluster-home.ts';
 import { status } from '../../../cluster/local/status.ts';
 import { testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { systemClock } from '../../../lib/clock.ts';
 
 let scratch: string;
 let home: ClusterHome;

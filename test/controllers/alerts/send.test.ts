@@ -5,26 +5,25 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
-import { addressRanges } from '../../../lib/address-guard.ts';
 import { testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { Message } from '../../../controllers/alerts/delivery/message.ts';
 import { send } from '../../../controllers/alerts/delivery/send.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
+import { addressRanges } from '../../../lib/address-guard.ts';
 import { listening } from '../../kit/listening.ts';
 import { plainCaches } from '../../kit/plain-caches.ts';
 
 const nasty = 'a <!channel> & "b"\r\nBcc: everybody@example.com';
 const alarm = {
-  ...{
-    id: 'an-id',
-    on: 'Failed',
-    kind: 'Job',
-    namespace: 'default',
-    name: 'report',
-    reason: 'Error',
-    message: nasty,
-  },
-  ...{ since: '2030-01-01T00:00:00Z', command: 'gantry logs job/report' },
+  id: 'an-id',
+  on: 'Failed',
+  kind: 'Job',
+  namespace: 'default',
+  name: 'report',
+  reason: 'Error',
+  message: nasty,
+  since: '2030-01-01T00:00:00Z',
+  command: 'gantry logs job/report',
 };
 const message: Message = {
   id: 'an-id',
@@ -142,8 +141,10 @@ test('a service of the cluster is found by the names that its tasks use', async 
   const service = { kind: 'Service', metadata: { namespace: 'default', name: 'inbox' }, spec };
   const ports = [{ name: 'http', containerPort: Number(port), protocol: 'TCP' }];
   const task = {
-    ...{ kind: 'Task', metadata: { namespace: 'default', name: 'inbox-0-0', labels } },
-    ...{ spec: { containers: [{ name: 'main', ports }] }, status: { phase: 'Running', hostIP: host } },
+    kind: 'Task',
+    metadata: { namespace: 'default', name: 'inbox-0-0', labels },
+    spec: { containers: [{ name: 'main', ports }] },
+    status: { phase: 'Running', hostIP: host },
   };
   const objects = [service, task];
   for (const url of [
@@ -264,7 +265,9 @@ async function mailServer(): Promise<{ port: number; lines: string[] }> {
         const isEnd = line === 'QUIT';
         isData = line === 'DATA';
         const answers: Record<string, string> = {
-          ...{ DATA: '354 go on', QUIT: '221 bye', STARTTLS: '502 no' },
+          DATA: '354 go on',
+          QUIT: '221 bye',
+          STARTTLS: '502 no',
           'RCPT TO:<nobody@example.com>': '550 no such user',
         };
         socket.write(`${answers[line] ?? '250 ok'}\r\n`);

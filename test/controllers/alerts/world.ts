@@ -2,7 +2,6 @@
 
 import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
@@ -11,6 +10,7 @@ import type { Message } from '../../../controllers/alerts/delivery/message.ts';
 import { alarmDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
 import { cronAlarmController, jobAlarmController } from '../../../controllers/alerts/reconcile.ts';
 import { cronJobController } from '../../../controllers/cron-job/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };

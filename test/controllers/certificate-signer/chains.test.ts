@@ -51,8 +51,11 @@ it('kubectl, Node and OpenSSL take certificates of the third authority in a row,
   const tls = { cert: serving.certPem, key: serving.keyPem, clientCa: root.certPem };
   const { port } = await server.server.listen({ addresses: ['127.0.0.1'], port: 0, tls });
   const config = {
-    ...{ server: `https://127.0.0.1:${port}`, ca: root.certPem, namespace: 'default' },
-    ...{ clientCertificate: ann.certPem, clientKey: ann.keyPem },
+    server: `https://127.0.0.1:${port}`,
+    ca: root.certPem,
+    namespace: 'default',
+    clientCertificate: ann.certPem,
+    clientKey: ann.keyPem,
   };
   const client = connect(config);
   await expect(client.raw('/api/v1/namespaces/default')).resolves.toMatchObject({ kind: 'Namespace' });

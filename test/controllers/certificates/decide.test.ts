@@ -127,7 +127,10 @@ describe('where certificates come from', () => {
   it('is the cluster itself until somebody says otherwise', () => {
     expect(read()).toBeUndefined();
     expect(read({ directory, email: ' a@b.example\n' })).toMatchObject({
-      ...{ directory, email: 'a@b.example', agreesToTerms: false, challenge: 'http-01' },
+      directory,
+      email: 'a@b.example',
+      agreesToTerms: false,
+      challenge: 'http-01',
     });
   });
 
@@ -147,7 +150,8 @@ describe('where certificates come from', () => {
 
 it('how several certificates stand is told with the worst first', () => {
   const standings = ['until 2031-01-01', 'until 2027-03-24', 'waiting', 'failed'].map((short, index) => ({
-    ...{ short, message: `m${index}` },
+    short,
+    message: `m${index}`,
   }));
   expect(textOf(standings)).toBe('failed: m3; m2; m1; m0');
   expect(textOf(standings.slice(0, 2))).toBe('until 2027-03-24: m1; m0');

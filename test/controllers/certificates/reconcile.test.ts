@@ -119,8 +119,10 @@ test('an authority that limits the rate is asked again when it says, also by con
   await plane.client.create(ConfigMap, {
     metadata: { namespace: 'kube-system', name: 'gantry-acme' },
     data: {
-      ...{ directory: `https://${address}/dir`, 'ca.crt': authority.certPem },
-      ...{ challenge: 'dns-01', 'dns-program': 'none' },
+      directory: `https://${address}/dir`,
+      'ca.crt': authority.certPem,
+      challenge: 'dns-01',
+      'dns-program': 'none',
     },
   });
   const start = () => plane.startControllers(undefined, { certificates: { dnsPrograms: programs } });

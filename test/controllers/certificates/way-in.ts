@@ -1,10 +1,10 @@
 /** A way in as on a node: a real HAProxy that follows the objects of a test's control plane, and its task there. */
 import { Task } from '../../../api/kinds/resources.ts';
-import { systemClock as clock } from '../../../lib/clock.ts';
-import { silentLogger as logger } from '../../../lib/logger.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import { Follower } from '../../../controllers/ingress/proxy/follower.ts';
 import { ingressSource } from '../../../controllers/ingress/proxy/ingress-source.ts';
+import { systemClock as clock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 import { eventually } from '../../kit/eventually.ts';
 import type { ControlPlane } from '../control-plane.ts';
 import { world } from '../ingress/objects.ts';

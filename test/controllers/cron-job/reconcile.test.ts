@@ -2,12 +2,12 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { scheduledAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { BatchCronJob, BatchJob, CronJob, Job } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { batchCronJobController, cronJobController } from '../../../controllers/cron-job/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const key = { namespace: 'default', name: 'report' };
 const hour = 3_600_000;

@@ -32,7 +32,10 @@ beforeAll(async () => {
   const [http = 0, tls = 0, tcp = 0, https = 0] = await freePorts(4);
   ports = { http, tls, tcp, https };
   const ending = (name: string, protocol: string) => ({
-    ...{ name, port: tls, protocol, hostname: `${name}.example` },
+    name,
+    port: tls,
+    protocol,
+    hostname: `${name}.example`,
     tls: { certificateRefs: [{ name }] },
   });
   entrance = gateway([

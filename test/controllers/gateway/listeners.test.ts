@@ -11,7 +11,8 @@ it('a host is shown the certificate of its own listener, and of several there th
     https('all', { name: 'all' }),
     https('shop', { name: 'one', hostname: 'shop.example' }),
     https('', {
-      ...{ name: 'wild', hostname: '*.example' },
+      name: 'wild',
+      hostname: '*.example',
       tls: { certificateRefs: [{ name: 'all' }, { name: 'other' }] },
     }),
   ];

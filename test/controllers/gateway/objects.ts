@@ -41,7 +41,9 @@ function made(kindName: string, name: string, spec: object): AnyObject {
 
 export const http = (fields: object = {}) => ({ name: 'http', port: 80, protocol: 'HTTP', ...fields });
 export const https = (secret: string, fields: object = {}) => ({
-  ...{ name: 'https', port: 443, protocol: 'HTTPS' },
+  name: 'https',
+  port: 443,
+  protocol: 'HTTPS',
   tls: { certificateRefs: [{ name: secret }] },
   ...fields,
 });
@@ -65,7 +67,8 @@ export const grant = (namespace: string, from: object, to: object) =>
   }) as unknown as ReferenceGrant;
 
 export const ref = (name: string, weight?: number, fields: object = {}) => ({
-  ...{ name, port: 80 },
+  name,
+  port: 80,
   ...(weight === undefined ? {} : { weight }),
   ...fields,
 });
@@ -86,7 +89,12 @@ export function worldOf({
 } = {}): GatewayWorld {
   return {
     classes: [ownClass as GatewayClass],
-    ...{ gateways: [], httpRoutes: [], grpcRoutes: [], tlsRoutes: [], tcpRoutes: [], grants: [] },
+    gateways: [],
+    httpRoutes: [],
+    grpcRoutes: [],
+    tlsRoutes: [],
+    tcpRoutes: [],
+    grants: [],
     labels: () => ({}),
     ...objects,
     service: (key): Service | undefined =>

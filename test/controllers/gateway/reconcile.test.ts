@@ -76,7 +76,8 @@ test('of a route, each controller tells its own part', async () => {
   await createGateway();
   const controllerName = 'example.com/other';
   const theirs = {
-    ...{ parentRef: { group: 'gateway.networking.k8s.io', kind: 'Gateway', name: 'theirs' }, controllerName },
+    parentRef: { group: 'gateway.networking.k8s.io', kind: 'Gateway', name: 'theirs' },
+    controllerName,
     conditions: [{ type: 'Accepted', status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z' }],
   };
   await createRoute('a', [{ name: 'web' }, { name: 'theirs' }]);

@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { MetricSpec } from '../../../api/kinds/autoscaling/metrics.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { answerMetrics } from '../../../controllers/horizontal-autoscaler/metrics.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { type ReachableTask, startReachableTask } from '../../api/server/reachable-task.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -57,7 +57,10 @@ beforeAll(async () => {
     await front.server.post('/apis/apiregistration.k8s.io/v1/apiservices', {
       metadata: { name: `v1beta1.${group}` },
       spec: {
-        ...{ group, version: 'v1beta1', groupPriorityMinimum: 100, versionPriority: 100 },
+        group,
+        version: 'v1beta1',
+        groupPriorityMinimum: 100,
+        versionPriority: 100,
         service: { namespace: 'default', name: 'front', port: 80 },
         caBundle: Buffer.from(authority.certPem).toString('base64'),
       },

@@ -3,7 +3,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
-import { decideSize, metricsOf, type SizeQuestion } from '../../../controllers/horizontal-autoscaler/decide-size.ts';
+import {
+  decideSize,
+  metricsOf,
+  type SizeQuestion,
+} from '../../../controllers/horizontal-autoscaler/decide-size.ts';
 import { Histories } from '../../../controllers/horizontal-autoscaler/histories.ts';
 import type { Failure, Proposal } from '../../../controllers/horizontal-autoscaler/recommend.ts';
 
@@ -15,7 +19,8 @@ const jobOf = (scale: object, status: object = {}): Job =>
   }) as unknown as Job;
 
 const asks = (replicas: number, averageUtilization = 90): Proposal => ({
-  ...{ replicas, what: 'cpu resource' },
+  replicas,
+  what: 'cpu resource',
   status: { type: 'Resource', resource: { name: 'cpu', current: { averageUtilization } } },
 });
 const unknown: Failure = { reason: 'FailedGetResourceMetric', message: 'nobody answers' };
@@ -25,7 +30,14 @@ function decide(job: Job, more: Partial<SizeQuestion> = {}) {
   const metrics = metricsOf(job.spec.scale!);
   const history = { recommendations: [], changes: [] };
   return decideSize({
-    ...{ job, metrics, answers: [], history, idleMs: 0, canWake: true, atMs: 0, nowMs },
+    job,
+    metrics,
+    answers: [],
+    history,
+    idleMs: 0,
+    canWake: true,
+    atMs: 0,
+    nowMs,
     ...more,
   });
 }
@@ -42,7 +54,8 @@ describe('a job that scales', () => {
       metrics: [{ name: 'cpu', current: '90%', target: '60%' }],
     });
     expect(conditions['ScalingActive']).toEqual({
-      ...{ status: 'True', reason: 'ValidMetricFound' },
+      status: 'True',
+      reason: 'ValidMetricFound',
       message: 'its size follows cpu',
     });
   });
@@ -69,19 +82,23 @@ describe('a job that scales', () => {
     expect(decide(job, { answers: [asks(1, 0)], idleMs: 299_999 }).scale.replicas).toBe(1);
     const asleep = decide(job, { answers: [asks(1, 0)], idleMs: 300_000 }).scale;
     expect(asleep).toEqual({
-      ...{ replicas: 0, reason: 'nobody connected for 5m', lastScaleTime: '2030-01-01T00:00:00Z' },
+      replicas: 0,
+      reason: 'nobody connected for 5m',
+      lastScaleTime: '2030-01-01T00:00:00Z',
     });
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: asleep })).scale).toMatchObject(asleep);
     const demanded = { ...asleep, lastDemandTime: '2030-01-01T01:00:00Z' };
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: demanded })).scale).toMatchObject({
-      ...{ replicas: 1, reason: 'somebody connected to its service' },
+      replicas: 1,
+      reason: 'somebody connected to its service',
     });
   });
 
   it('says when new limits gave it another size', () => {
     const scale = { replicas: 0, reason: 'nobody connected for 5m' };
     expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { answers: [asks(2)] }).scale).toMatchObject({
-      ...{ replicas: 2, reason: 'its limits were changed' },
+      replicas: 2,
+      reason: 'its limits were changed',
     });
   });
 
@@ -110,7 +127,8 @@ describe('a job that scales', () => {
       const [atMs, current] = [round * 15_000, sizes.at(-1)!];
       const { scale, recommended } = decide(jobOf({ max: 100 }, { scale: { replicas: current } }), {
         answers: [asks(round === 1 ? 1e9 : 2)],
-        ...{ history: histories.of('web', current, atMs), atMs },
+        history: histories.of('web', current, atMs),
+        atMs,
       });
       histories.add('web', { recommended, change: scale.replicas - current, atMs });
       if (scale.replicas !== current) sizes.push(scale.replicas);
@@ -134,7 +152,8 @@ describe('a job that scales', () => {
           const current = wantedTasks(job);
           const size = decide(job, {
             answers: [replicas === 'unknown' ? unknown : asks(replicas)],
-            ...{ history: histories.of('web', current, atMs), atMs },
+            history: histories.of('web', current, atMs),
+            atMs,
           });
           const change = size.scale.replicas - current;
           histories.add('web', { recommended: size.recommended, change, atMs });

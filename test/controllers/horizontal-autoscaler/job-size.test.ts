@@ -68,7 +68,8 @@ it('two autoscalers of one job both stop, and name each other', async () => {
     await vi.waitFor(
       async () =>
         expect(await activeOf(name)).toMatchObject({
-          ...{ status: 'False', reason: 'AmbiguousSelector' },
+          status: 'False',
+          reason: 'AmbiguousSelector',
           message:
             'pods by selector gantry.dev/job=web are controlled by multiple HPAs: [default/high default/low]',
         }),

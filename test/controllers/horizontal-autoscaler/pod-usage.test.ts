@@ -1,7 +1,11 @@
 /** How many replicas the usage of pods asks for; the numbers are those of Kubernetes' documentation of its algorithm. */
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { type Goal, type Measured, replicasByUsage } from '../../../controllers/horizontal-autoscaler/pod-usage.ts';
+import {
+  type Goal,
+  type Measured,
+  replicasByUsage,
+} from '../../../controllers/horizontal-autoscaler/pod-usage.ts';
 
 const nowMs = Date.parse('2030-01-01T12:00:00Z');
 const before = (seconds: number): string => new Date(nowMs - seconds * 1000).toISOString();
@@ -30,7 +34,11 @@ const pod = ({ uses, phase = 'Running', isReady = true, ageSeconds = 3600 }: Pod
 
 const asked = (pods: Pod[], goal: Goal = { utilization: 50 }, isCpu = true) =>
   replicasByUsage({
-    ...{ pods: pods.map(pod), goal, isCpu, nowMs, current: pods.length },
+    pods: pods.map(pod),
+    goal,
+    isCpu,
+    nowMs,
+    current: pods.length,
     tolerance: { up: 0.1, down: 0.1 },
   });
 

@@ -1,7 +1,11 @@
 /** What an autoscaler does with the numbers that its metrics ask for. */
 import { describe, expect, it } from 'vitest';
 import type { History } from '../../../controllers/horizontal-autoscaler/limits.ts';
-import { type Failure, type Proposal, recommend } from '../../../controllers/horizontal-autoscaler/recommend.ts';
+import {
+  type Failure,
+  type Proposal,
+  recommend,
+} from '../../../controllers/horizontal-autoscaler/recommend.ts';
 
 const nowMs = Date.parse('2030-01-01T12:00:00Z');
 const secondsAgo = (seconds: number): number => nowMs - seconds * 1000;
@@ -22,7 +26,9 @@ interface Case {
 function decide({ has, answers, behavior, history = {} }: Case) {
   const { replicas, conditions } = recommend({
     limits: { minReplicas: 2, maxReplicas: 10, ...(behavior ? { behavior } : {}) },
-    ...{ current: has, answers, atMs: nowMs },
+    current: has,
+    answers,
+    atMs: nowMs,
     history: { recommendations: [], changes: [], ...history },
   });
   const reasons = Object.fromEntries(
@@ -94,7 +100,9 @@ describe('an autoscaler', () => {
     [
       'does not go back up by itself where its behavior is given',
       {
-        ...{ has: 3, answers: [asks(3)], behavior: { scaleUp: pods(9) } },
+        has: 3,
+        answers: [asks(3)],
+        behavior: { scaleUp: pods(9) },
         history: { recommendations: [{ atMs: secondsAgo(200), replicas: 5 }] },
       },
       { replicas: 3 },
@@ -102,7 +110,9 @@ describe('an autoscaler', () => {
     [
       'counts what came within the period of a policy',
       {
-        ...{ has: 5, answers: [asks(10)], behavior: { scaleUp: pods(3) } },
+        has: 5,
+        answers: [asks(10)],
+        behavior: { scaleUp: pods(3) },
         history: { changes: [{ atMs: secondsAgo(30), replicas: 2 }] },
       },
       { replicas: 6, ScalingLimited: 'True ScaleUpLimit' },

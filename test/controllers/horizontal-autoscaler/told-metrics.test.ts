@@ -1,9 +1,9 @@
 /** What tasks tell of themselves, and what becomes of it. */
 import { describe, expect, it, test } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { findMetric, parseExposition } from '../../../controllers/horizontal-autoscaler/exposition.ts';
 import { ToldMetrics } from '../../../controllers/horizontal-autoscaler/told-metrics.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 describe('the text of Prometheus', () => {
   it('has a value for each set of labels, whatever stands in them', () => {

@@ -94,9 +94,17 @@ it('protected paths of an Ingress get 403, although a less specific rule leads t
   ];
   const kong = annotated(service('kong'), { 'konghq.com/plugins': 'key-auth' });
   const expected = {
-    ...{ '/': 200, '/administrator': 200, '/admin/help': 200, '/status/x': 200 },
-    ...{ '/admin': 403, '/admin/x': 403, '//%61dmin': 403, '/status': 403, '/same': 403 },
-    ...{ '/api/keys': 403, '/kong': 403 },
+    '/': 200,
+    '/administrator': 200,
+    '/admin/help': 200,
+    '/status/x': 200,
+    '/admin': 403,
+    '/admin/x': 403,
+    '//%61dmin': 403,
+    '/status': 403,
+    '/same': 403,
+    '/api/keys': 403,
+    '/kong': 403,
   };
   const { routes } = decideRoutes(
     world(ingresses, { services: { 'default/web': [service('web')], 'default/kong': [kong] } }),

@@ -47,7 +47,9 @@ test('canaries have their share until they are promoted, and longer than their t
   await plane.client.create(Job, {
     metadata: key,
     spec: {
-      ...{ type: 'Service', replicas: 2, template: templateOf('v1') },
+      type: 'Service',
+      replicas: 2,
+      template: templateOf('v1'),
       update: { canary: 1, canaryTraffic: '5%' },
     },
   });

@@ -8,7 +8,10 @@ import { ControlPlane } from '../control-plane.ts';
 import { TestProxy } from './proxy.ts';
 
 const routesTo = (ports: Record<string, number>): Routes => ({
-  ...{ plans: new Map(), exact: new Map(), certificates: new Map(), challenges: new Map() },
+  plans: new Map(),
+  exact: new Map(),
+  certificates: new Map(),
+  challenges: new Map(),
   hosts: new Map([['127.0.0.1', 'site']]),
   prefixes: new Map(Object.keys(ports).map((name) => [`site/${name}/`, `default:${name}:80`])),
   backends: new Map(

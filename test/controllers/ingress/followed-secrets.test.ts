@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import type { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
-import { silentLogger as logger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { FollowedSecrets } from '../../../controllers/ingress/proxy/followed-secrets.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 
 test('a Secret is gone when it does not exist, and not when an API server has not heard yet who names it', async () => {
   const clock = new VirtualClock();

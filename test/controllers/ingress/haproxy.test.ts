@@ -273,8 +273,12 @@ describe('a plan', () => {
 
   it('tells browsers which pages of other sites may ask, and with what', async () => {
     const sharing = {
-      ...{ origins: ['https://shop.example', 'https://*.pages.example'], methods: ['PUT', 'GET'] },
-      ...{ headers: ['*'], exposed: ['x-total'], hasCredentials: true, maxAgeSeconds: 60 },
+      origins: ['https://shop.example', 'https://*.pages.example'],
+      methods: ['PUT', 'GET'],
+      headers: ['*'],
+      exposed: ['x-total'],
+      hasCredentials: true,
+      maxAgeSeconds: 60,
     };
     await follow({ '?first': { sharing, shares: [web] } });
     const from = (origin: string, more: Record<string, string> = {}, method = 'GET') =>
@@ -338,7 +342,10 @@ it('a server that is to be verified gets requests if its certificate has the nam
   const authority = await createCertificateAuthority();
   const hosts = ['web.default.svc'];
   const { certPem: cert, keyPem: key } = await issueCertificate(authority, {
-    ...{ commonName: 'web', hosts, usage: 'server', days: 1 },
+    commonName: 'web',
+    hosts,
+    usage: 'server',
+    days: 1,
   });
   const port = Number((await listening((_, response) => response.end('safe'), { cert, key })).split(':')[1]);
   const server = { address: '127.0.0.1', port, protocol: 'https' } as const;

@@ -8,7 +8,9 @@ import type { World } from '../../../controllers/ingress/decide-routes.ts';
 let age = 0;
 /** Each newer than the one before. */
 const metadata = (name: string, namespace = 'default') => ({
-  ...{ name, namespace, uid: name },
+  name,
+  namespace,
+  uid: name,
   creationTimestamp: new Date(Date.UTC(2026, 0, 1) + ++age * 1000).toISOString(),
 });
 
@@ -69,7 +71,8 @@ export function world(
   } = {},
 ): World {
   return {
-    ...{ ingresses, classes },
+    ingresses,
+    classes,
     service: (key) => services[key]?.[0],
     slices: (key) => services[key]?.slice(1) as EndpointSlice[],
     secret: (key) => secrets[key],

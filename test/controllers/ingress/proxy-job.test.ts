@@ -9,11 +9,11 @@ import {
   Service,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { keptOutBy } from '../../../controllers/ingress/kept-out.ts';
 import { ingressController } from '../../../controllers/ingress/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const key = { namespace: 'kube-system', name: 'ingress' };
 const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };

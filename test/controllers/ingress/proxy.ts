@@ -5,13 +5,13 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock as clock } from '../../../lib/clock.ts';
-import { silentLogger as logger } from '../../../lib/logger.ts';
 import { askWith } from '../../../controllers/ingress/proxy/control-socket.ts';
 import { Driver } from '../../../controllers/ingress/proxy/driver.ts';
 import { type Place, pathsIn } from '../../../controllers/ingress/proxy/place.ts';
 import { selfSigned } from '../../../controllers/ingress/proxy/self-signed.ts';
 import type { Routes } from '../../../controllers/ingress/routes.ts';
+import { systemClock as clock } from '../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../lib/logger.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
 export class TestProxy {

@@ -16,7 +16,10 @@ function routesTo(ports: Record<string, number>): Routes {
     { address: '127.0.0.1', port, protocol: 'http' },
   ]);
   return {
-    ...{ plans: new Map(), exact: new Map(), certificates: new Map(), challenges: new Map() },
+    plans: new Map(),
+    exact: new Map(),
+    certificates: new Map(),
+    challenges: new Map(),
     hosts: new Map([['shop.example', 'shop.example']]),
     prefixes: new Map([['shop.example/', 'default:web:80']]),
     backends: new Map([['default:web:80', new Map(servers)]]),

@@ -5,10 +5,10 @@ import { formatRanges, parseRanges } from '../../../api/kinds/jobs/index-ranges.
 import type { Job } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { resolveCount } from '../../../lib/percent.ts';
 import { updateLimits } from '../../../controllers/job/plan-service.ts';
 import { retryDelayMs } from '../../../controllers/job/slots.ts';
 import { taskDraft, templateHash } from '../../../controllers/job/task-template.ts';
+import { resolveCount } from '../../../lib/percent.ts';
 import { newJob, templateOf, World } from './world.ts';
 
 test.each([

@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Event, Job, PriorityClass, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
@@ -10,6 +9,7 @@ import type { ReconcileContext } from '../../../client/controller.ts';
 import { type Fault, FaultyClient } from '../../../client/testing/index.ts';
 import { reconcileJob } from '../../../controllers/job/reconcile.ts';
 import { TurnPacer } from '../../../controllers/job/turn-pacer.ts';
+import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 

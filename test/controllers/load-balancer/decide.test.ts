@@ -1,9 +1,9 @@
 import { describe, expect, it, test } from 'vitest';
 import type { Service } from '../../../api/kinds/resources.ts';
 import { balanced } from '../../../api/kinds/services/load-balancer.ts';
-import { parseRange } from '../../../lib/ip-address.ts';
 import { parsePool } from '../../../controllers/load-balancer/address-pool.ts';
 import { type BalancerView, decideBalancing } from '../../../controllers/load-balancer/decide.ts';
+import { parseRange } from '../../../lib/ip-address.ts';
 
 const link = parseRange('192.0.2.0/24');
 const nodes = ['n1', 'n2', 'n3'].map((name) => ({ name, links: [link] }));
@@ -19,7 +19,10 @@ const having = (address: string, node: string | undefined, each: Service): Servi
 /** What becomes of each service: `address@node`, or why not. */
 function outcome(services: Service[], view: Partial<BalancerView> = {}): Record<string, string> {
   const steps = decideBalancing({
-    ...{ services, pool: parsePool('192.0.2.200-192.0.2.201'), nodes, nodeAddresses: [] },
+    services,
+    pool: parsePool('192.0.2.200-192.0.2.201'),
+    nodes,
+    nodeAddresses: [],
     endpointNodes: () => new Set(),
     ...view,
   });

@@ -10,12 +10,12 @@ import {
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { parsePool } from '../../../controllers/load-balancer/address-pool.ts';
 import { loadBalancerController } from '../../../controllers/load-balancer/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 let cluster: TestCluster;
@@ -62,7 +62,8 @@ const answering = async (): Promise<string | undefined> =>
 /** Says that the node lives, and answers for addresses. */
 async function renew(name: string): Promise<void> {
   const metadata = {
-    ...{ namespace: 'kube-node-lease', name },
+    namespace: 'kube-node-lease',
+    name,
     annotations: { 'gantry.dev/links': '192.0.2.0/24', 'gantry.dev/answers': 'true' },
   };
   const spec = {

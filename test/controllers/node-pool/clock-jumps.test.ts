@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { NodePool } from '../../../api/kinds/resources.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { ClockJumps } from '../../../controllers/node-pool/clock-jumps.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 const dayMs = 86_400_000;
 

@@ -190,8 +190,11 @@ test('a deleted pool keeps a machine with a retained volume, across a restart, u
   await plane.client.create(PersistentVolume, {
     metadata: { name: 'pvc-1' },
     spec: {
-      ...{ accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, local: { path: '/data' } },
-      ...{ nodeAffinity: affinityTo(id), claimRef: { namespace: 'default', name: 'data', uid: 'deleted' } },
+      accessModes: ['ReadWriteOnce'],
+      capacity: { storage: '1Gi' },
+      local: { path: '/data' },
+      nodeAffinity: affinityTo(id),
+      claimRef: { namespace: 'default', name: 'data', uid: 'deleted' },
     } as never,
   });
   await plane.stopControllers();

@@ -7,12 +7,12 @@ import { createServer } from 'node:net';
 import { decode, encode } from 'dns-packet';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Probe } from '../../../api/kinds/resources.ts';
-import { addressRanges } from '../../../lib/address-guard.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
 import { ask } from '../../../controllers/probe/ask.ts';
+import { addressRanges } from '../../../lib/address-guard.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { listening } from '../../kit/listening.ts';
 import { plainCaches } from '../../kit/plain-caches.ts';
 

@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { stateOf } from '../../../api/kinds/probes/probe-state.ts';
 import { Probe } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
@@ -10,6 +9,7 @@ import { type TestCluster, testCluster } from '../../../cluster/testing/test-clu
 import { alarmDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
 import { probeAlarmController } from '../../../controllers/alerts/reconcile.ts';
 import { probeController } from '../../../controllers/probe/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const key = { namespace: 'default', name: 'shop' };
 const user = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

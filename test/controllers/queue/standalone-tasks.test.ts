@@ -2,13 +2,13 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Reservation, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { queueController } from '../../../controllers/queue/reconcile.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

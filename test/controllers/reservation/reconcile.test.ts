@@ -2,10 +2,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, Node, NodePool, Reservation, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

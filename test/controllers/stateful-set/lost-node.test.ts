@@ -2,12 +2,12 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, StatefulSet, type Task } from '../../../api/kinds/resources.ts';
 import { messageOf } from '../../../api/meta/api-error.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { NodeLifecycle } from '../../../controllers/node-lifecycle/node-lifecycle.ts';
 import { statefulSetController } from '../../../controllers/stateful-set/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';
 
 const leaseSeconds = 20;

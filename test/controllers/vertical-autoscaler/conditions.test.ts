@@ -15,7 +15,8 @@ it('names what it is scaled by, and blames no bound for that', () => {
   expect(conditionOf(sizedWith([]), 'RightSized')?.reason).toBe('OutOfBounds');
   const byCpu = sizedWith(['cpu']);
   expect(conditionOf(byCpu, 'RightSized')).toMatchObject({
-    ...{ status: 'True', reason: 'ScaledByUse' },
+    status: 'True',
+    reason: 'ScaledByUse',
     message: expect.stringContaining("keep the template's cpu,"),
   });
   expect(conditionOf(sizedWith(['cpu', 'memory'], byCpu), 'RightSized')?.message).toContain(

@@ -143,7 +143,8 @@ describe('the right-size controller', () => {
     const target = { type: 'Utilization', averageUtilization: 60 };
     const spec = {
       scaleTargetRef: { apiVersion: 'gantry.dev/v1', kind: 'Job', name: 'web' },
-      ...{ maxReplicas: 9, metrics: [{ type: 'Resource', resource: { name: 'cpu', target } }] },
+      maxReplicas: 9,
+      metrics: [{ type: 'Resource', resource: { name: 'cpu', target } }],
     };
     await own.cluster.client.create(HorizontalPodAutoscaler, { metadata, spec: spec as never });
     await use('400m', '300Mi');

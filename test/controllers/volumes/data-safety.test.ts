@@ -15,9 +15,9 @@ import {
   PersistentVolumeClaim,
 } from '../../../api/kinds/resources.ts';
 import { hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
+import { localVolume } from '../../../api/server/writes/local-volume.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { localVolume } from '../../../api/server/writes/local-volume.ts';
 import { ClaimDirectories } from '../../../nodeagent/volumes/claim-directories.ts';
 import { LocalVolumes } from '../../../nodeagent/volumes/local-volumes.ts';
 import { storedVolumes } from '../../../nodeagent/volumes/stored-volumes.ts';

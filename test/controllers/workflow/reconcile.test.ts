@@ -1,12 +1,12 @@
 /** The workflow controller on the real API server, as the controllers' own user. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Workflow } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { workflowController } from '../../../controllers/workflow/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const key = { namespace: 'default', name: 'wf' };
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

@@ -1,13 +1,13 @@
 /** The real API server with controllers of workloads, and agents that run what is not broken. */
 
 import { Node, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { homeOf } from '../../../controllers/job/node-fit.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 
 const namespace = 'default';
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

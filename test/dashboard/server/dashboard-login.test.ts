@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { VirtualClock } from '../../../lib/clock.ts';
-import { providerFetch } from '../../../lib/provider-fetch.ts';
 import type { HttpServer } from '../../../client/transport/http-server.ts';
 import { serveBesideApiServer } from '../../../dashboard/server/beside-api-server.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { providerFetch } from '../../../lib/provider-fetch.ts';
 import { ApiServerProcess } from '../../kit/api-server-process.ts';
 import { patience } from '../../kit/eventually.ts';
 
@@ -46,8 +46,12 @@ async function tokenOf(account: string): Promise<string> {
 
 function start(): Promise<HttpServer> {
   return serveBesideApiServer({
-    ...{ server: origin, ca: async () => api.authority.certPem, files: directory },
-    ...{ socket: join(directory, 'socket'), signal: stop.signal, clock },
+    server: origin,
+    ca: async () => api.authority.certPem,
+    files: directory,
+    socket: join(directory, 'socket'),
+    signal: stop.signal,
+    clock,
   });
 }
 

@@ -7,11 +7,11 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { Job, Lease, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { masterLease } from '../../../client/framework/master-address.ts';
-import { dashboard } from '../../../dashboard/server/dashboard.ts';
 import type { ActionRequest } from '../../../cluster/options.ts';
+import { dashboard } from '../../../dashboard/server/dashboard.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
 import { patience } from '../../kit/eventually.ts';
 
@@ -26,7 +26,10 @@ beforeAll(async () => {
   files = mkdtempSync(join(tmpdir(), 'gantry-dashboard-'));
   writeFileSync(join(files, 'index.html'), 'the page');
   const options = {
-    ...{ client: plane.client, port: 0, files, signal: stop.signal },
+    client: plane.client,
+    port: 0,
+    files,
+    signal: stop.signal,
     timeline: async (about: object) => [about],
     allowedActions: async () => ['restart'],
     openShell: ({ task }: { task: string }) => Promise.reject(new Error(`no shell in ${task}`)),

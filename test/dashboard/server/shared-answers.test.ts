@@ -2,9 +2,9 @@
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
 import { type HttpServer, httpServer } from '../../../client/transport/http-server.ts';
 import { SharedAnswers } from '../../../dashboard/server/shared-answers.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 let clock: VirtualClock;
 let server: HttpServer;

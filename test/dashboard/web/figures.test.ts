@@ -1,7 +1,13 @@
 /** What the dashboard's bars and lists are made of. */
 import { expect, test } from 'vitest';
 import type { Job, Queue, Task } from '../../../api/kinds/resources.ts';
-import { byReason, nodeFullness, queueFullness, requestsText, segmentsOf } from '../../../dashboard/web/figures.ts';
+import {
+  byReason,
+  nodeFullness,
+  queueFullness,
+  requestsText,
+  segmentsOf,
+} from '../../../dashboard/web/figures.ts';
 
 const job = (type: 'Service' | 'Batch', status: Job['status']): Job => ({ spec: { type }, status }) as Job;
 

@@ -1,9 +1,9 @@
 /** What charts show: which part of time, which lines, and what is written at their marks. */
 import { expect, test } from 'vitest';
 import type { Node } from '../../../api/kinds/resources.ts';
-import { partOf, racksOf } from '../../../dashboard/web/nodes/node-places.ts';
 import { chartsOf, marksOf } from '../../../dashboard/web/history/measured-lines.ts';
 import { afterKey, moved, zoomed } from '../../../dashboard/web/history/range.ts';
+import { partOf, racksOf } from '../../../dashboard/web/nodes/node-places.ts';
 
 const minuteMs = 60_000;
 const whole = { fromMs: 0, toMs: 100 * minuteMs };

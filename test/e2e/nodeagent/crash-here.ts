@@ -1,6 +1,7 @@
 /** Wraps what an agent's process is made of, so that it kills itself at the point $CRASH_AT names, once it gets there. */
-import { systemClock } from '../../../lib/clock.ts';
+
 import { HttpClient } from '../../../client/http-client.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { CgroupsV1 } from '../../../nodeagent/cgroup/cgroups-v1.ts';
 import { CgroupsV2 } from '../../../nodeagent/cgroup/cgroups-v2.ts';
 import { Fence } from '../../../nodeagent/fence/fence.ts';

@@ -17,8 +17,20 @@ export interface CrashPoint {
 }
 
 const hooks = [
-  ...['ports', 'devices', 'image', 'process', 'network', 'users', 'environment'],
-  ...['limits', 'log', 'volumes', 'names', 'termination', 'fence', 'cgroup'],
+  'ports',
+  'devices',
+  'image',
+  'process',
+  'network',
+  'users',
+  'environment',
+  'limits',
+  'log',
+  'volumes',
+  'names',
+  'termination',
+  'fence',
+  'cgroup',
 ];
 
 function around(phase: Phase, step: string, life?: string): CrashPoint[] {

@@ -4,8 +4,8 @@
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Client } from '../../../client/client.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';

@@ -4,8 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Node } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../lib/clock.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import {
   createCertificateAuthority,
   issueCertificate,
@@ -13,6 +11,8 @@ import {
 } from '../../../api/server/access/pki.ts';
 import { httpServer } from '../../../client/transport/http-server.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { parseManifest } from '../../../nodeagent/images/image-manifest.ts';

@@ -190,8 +190,10 @@ describe('images on a node', () => {
       ]);
     const link = { path: 'way', type: '2', mode: 0o777, size: 0, mtime: 0, linkPath: outside };
     const layer = Buffer.concat([
-      ...[encodeHeader(link), file('way/in', 'through the link')],
-      ...[file(join(outside, 'absolute'), 'by its path'), Buffer.alloc(1024)],
+      encodeHeader(link),
+      file('way/in', 'through the link'),
+      file(join(outside, 'absolute'), 'by its path'),
+      Buffer.alloc(1024),
     ]);
     const store = fresh();
     await loadImage(store, writeLayout(join(directory, 'evil'), layer), { name: 'evil' });

@@ -62,9 +62,17 @@ describe.each(runcs)('containers of %s', (runc) => {
     const cid = `c-${count++}`;
     const logPath = join(rootDirectory, `${cid}.log`);
     const refusal = await runtime.create({
-      ...{ cid, args, logPath, cgroupPath: `/${marker}/task`, hostname: 'web-0-0' },
-      ...{ env: ['PATH=/bin:/usr/bin'], workingDir: '/', user: { uid: 0, gid: 0 } },
-      ...{ root: { from: 'image', rootfs, digest: '' }, readOnlyRoot: false, mounts: programs },
+      cid,
+      args,
+      logPath,
+      cgroupPath: `/${marker}/task`,
+      hostname: 'web-0-0',
+      env: ['PATH=/bin:/usr/bin'],
+      workingDir: '/',
+      user: { uid: 0, gid: 0 },
+      root: { from: 'image', rootfs, digest: '' },
+      readOnlyRoot: false,
+      mounts: programs,
       limits: { cpuShares: 100, cpuMilli: 1000, memoryBytes, pids: 512, oomScoreAdj: 0 },
       ...changes,
     });

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Namespace, type Task } from '../../../api/kinds/resources.ts';
-import { systemClock } from '../../../lib/clock.ts';
 import type { ContainerInfo, TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { taskDraft } from '../../../mesos/tasks/task-draft.ts';
 import { statusesOf } from '../../../mesos/tasks/task-statuses.ts';
 import { FetchCaches } from '../../../nodeagent/volumes/fetch-caches.ts';
-import { info, launch, stored } from '../../mesos/tasks/tasks.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { info, launch, stored } from '../../mesos/tasks/tasks.ts';
 import { LocalAgent } from './local-agent.ts';
 
 const sandbox = '/mnt/mesos/sandbox';
@@ -93,7 +93,10 @@ describe('tasks of Mesos', () => {
   it('are killed when they fail their health checks too often', async () => {
     const health_check = {
       command: { value: 'false' },
-      ...{ delay_seconds: 0, interval_seconds: 1, grace_period_seconds: 0, consecutive_failures: 1 },
+      delay_seconds: 0,
+      interval_seconds: 1,
+      grace_period_seconds: 0,
+      consecutive_failures: 1,
     };
     await run('sick', { command: { value: untilToldTo }, health_check });
     expect(statusOf(await agent.over('sick'))).toMatchObject({ state: 'TASK_KILLED', healthy: false });

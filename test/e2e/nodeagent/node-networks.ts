@@ -24,8 +24,12 @@ for (const name of ['router', ...nodes.map(({ node }) => node)]) {
   await inside(name, 'ip', 'link', 'set', 'lo', 'up');
 }
 await batch('router', [
-  ...['link add near type bridge', 'link set near up', 'address add 192.0.2.1/24 dev near'],
-  ...['link add beyond type bridge', 'link set beyond up', 'address add 198.51.100.1/24 dev beyond'],
+  'link add near type bridge',
+  'link set near up',
+  'address add 192.0.2.1/24 dev near',
+  'link add beyond type bridge',
+  'link set beyond up',
+  'address add 198.51.100.1/24 dev beyond',
 ]);
 await inside('router', 'sysctl', '-qw', 'net.ipv4.ip_forward=1');
 for (const { node, address } of nodes) {

@@ -5,9 +5,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { balanced } from '../../../api/kinds/services/load-balancer.ts';
+import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import type { Client } from '../../../client/client.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
 import { AnsweredAddresses } from '../../../nodeagent/network/l2-announcer/answered-addresses.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
@@ -38,7 +38,8 @@ const data = {
     kubernetes,
     service('web', { clusterIP: web }),
     balancer('sticky', sticking, {
-      ...{ clusterIP: sticky, sessionAffinity: 'ClientIP' },
+      clusterIP: sticky,
+      sessionAffinity: 'ClientIP',
       ports: [{ name: 'http', port: 80, protocol: 'TCP', nodePort }],
     }),
     balancer('closed', closed, { clusterIP: '10.96.0.10', loadBalancerSourceRanges: ['192.0.2.100/32'] }),

@@ -18,7 +18,8 @@ const guards = [1, 2].map(() => new SourceGuard({ runDirectory, logger: stderrLo
 const [guard, next] = guards as [SourceGuard, SourceGuard];
 await guard.start();
 const networks = new TaskNetworks({
-  ...{ runDirectory, subnets: () => ['10.88.1.0/24', 'fd88:0:0:1::/64'] },
+  runDirectory,
+  subnets: () => ['10.88.1.0/24', 'fd88:0:0:1::/64'],
   onLink: (link) => guard.hold(link),
 });
 const [listener, neighbour, forger] = await Promise.all(

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Task } from '../../../api/kinds/resources.ts';
-import { sleep } from '../../../lib/clock.ts';
 import { type ClientCall, interceptClient } from '../../../client/client-interceptor.ts';
+import { sleep } from '../../../lib/clock.ts';
 import { MesosCluster, withGpu } from '../mesos-cluster.ts';
 
 describe('a scheduler that accepts an offer', () => {

@@ -20,7 +20,9 @@ const windows = [{ machine_ids: machines, unavailability }];
 async function call(type: string, part: object = {}): Promise<unknown> {
   const name = type.toLowerCase();
   const { status, body = '' } = await mesos.master.answer({
-    ...{ method: 'POST', path: '/api/v1', headers: { 'content-type': 'application/json' } },
+    method: 'POST',
+    path: '/api/v1',
+    headers: { 'content-type': 'application/json' },
     body: Buffer.from(JSON.stringify({ type, [name]: part })),
   });
   return status === 200 ? JSON.parse(String(body))[name] : `${status} ${body}`.trim();

@@ -49,7 +49,10 @@ const json = { 'content-type': 'application/json' };
 async function ask(method: string, path: string, body: object = {}, headers = json): Promise<MesosAnswer> {
   const [pathname = '', query = ''] = path.split('?');
   return mesos.master.answer({
-    ...{ method, path: pathname, query: new URLSearchParams(query), headers },
+    method,
+    path: pathname,
+    query: new URLSearchParams(query),
+    headers,
     body: Buffer.from(method === 'POST' ? JSON.stringify(body) : ''),
   });
 }

@@ -1,11 +1,11 @@
 /** Room that is reserved for roles, on the real API server with the real scheduler and the controller of reservations. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node, PersistentVolumeClaim, Reservation, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Offer, Operation, Resource } from '../../../client/mesos/messages.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 import { MesosCluster, type TestScheduler, taskInfo } from '../mesos-cluster.ts';
 
@@ -33,7 +33,9 @@ afterEach(async () => {
 });
 
 const scalar = (name: string, value: number, more: Partial<Resource> = {}): Resource => ({
-  ...{ name, type: 'SCALAR', scalar: { value } },
+  name,
+  type: 'SCALAR',
+  scalar: { value },
   ...more,
 });
 const forWeb = { role: 'web', reservation: {} };

@@ -171,7 +171,8 @@ describe('a task of Mesos', () => {
     const container: ContainerInfo = { type: 'DOCKER', docker: { image: 'redis', network: 'NONE' } };
     const task = info({ container, health_check: { tcp: { port: 80 } }, resources: [ports] });
     expect(stored(taskDraft(task, launch())).spec).toMatchObject({
-      ...{ hostNetwork: false, offline: true },
+      hostNetwork: false,
+      offline: true,
       containers: [{ livenessProbe: { tcpSocket: { host: '127.0.0.1', port: 80 } } }],
     });
   });

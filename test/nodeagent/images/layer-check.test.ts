@@ -34,12 +34,13 @@ describe('a layer', () => {
 
   it('with files, links, directories and set-user-id programs is fine', async () => {
     const tar = Buffer.concat([
-      ...[entry({ path: 'bin/', type: '5' }), entry({ path: 'bin/su', mode: 0o4755 }, 'su')],
-      ...[
-        entry({ path: 'sh', type: '2', linkPath: '/bin/su' }),
-        entry({ path: 'su', type: '1', linkPath: 'bin/su' }),
-      ],
-      ...[entry({ path: 'dev/null', type: '3' }), end],
+      entry({ path: 'bin/', type: '5' }),
+      entry({ path: 'bin/su', mode: 0o4755 }, 'su'),
+
+      entry({ path: 'sh', type: '2', linkPath: '/bin/su' }),
+      entry({ path: 'su', type: '1', linkPath: 'bin/su' }),
+      entry({ path: 'dev/null', type: '3' }),
+      end,
     ]);
     expect(await check(tar)).toBe(5 * 512 + 2);
     expect(await check(gzipSync(tar))).toBe(5 * 512 + 2);

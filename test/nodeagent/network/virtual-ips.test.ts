@@ -168,7 +168,9 @@ test.each<[string, object, string[]]>([
 test('an IPv6 address of a load balancer has the ranges and endpoints of its family, if the service has that', () => {
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.200' }, { ip: '2001:DB8::200' }] } };
   const spec = {
-    ...{ clusterIP: 'None', type: 'LoadBalancer', externalTrafficPolicy: 'Local' },
+    clusterIP: 'None',
+    type: 'LoadBalancer',
+    externalTrafficPolicy: 'Local',
     loadBalancerSourceRanges: ['10.0.0.0/8', '2001:db8:1::/48'],
   };
   const near = { addresses: ['fd88::1'], nodeName: 'n1' };

@@ -23,7 +23,10 @@ function start(options: Partial<WakerOptions> = {}): void {
 }
 
 const rule = (targets: string[] = []): ServicePortRule => ({
-  ...{ address: '10.96.0.7', protocol: 'TCP', port: 80, targets },
+  address: '10.96.0.7',
+  protocol: 'TCP',
+  port: 80,
+  targets,
   wakes: ['default/web'],
 });
 

@@ -3,9 +3,9 @@
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
 import { simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { Lease, Node, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../../lib/logger.ts';
 import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
 import { simulatedLending } from '../../../nodeagent/simulated/lending.ts';
 import {

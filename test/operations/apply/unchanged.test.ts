@@ -1,9 +1,9 @@
 /** What `apply` says of an object whose controller is at work on it meanwhile. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { applyTogether } from '../../../operations/apply/apply-objects.ts';
 import type { WantedObject } from '../../../operations/apply/manifest-objects.ts';
-import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 const key = { namespace: 'default', name: 'web' };
 let cluster: TestCluster;

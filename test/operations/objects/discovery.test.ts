@@ -2,11 +2,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { Client } from '../../../client/client.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { Discovery } from '../../../operations/objects/discovery.ts';
 import { parseTargets } from '../../../operations/objects/target.ts';
-import type { Client } from '../../../client/client.ts';
-import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
 let directory: string;
@@ -97,7 +97,8 @@ describe('targets', () => {
         'replicationcontrollers',
         'services',
         // Of batch/v1, and then Gantry's own.
-        ...['jobs', 'cronjobs'],
+        'jobs',
+        'cronjobs',
         'jobs',
         'tasks',
         'cronjobs',

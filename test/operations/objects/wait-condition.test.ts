@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseWaitCondition, parseWaitConditions } from '../../../operations/objects/wait-condition.ts';
 import { UsageError } from '../../../cli/output/failure.ts';
+import { parseWaitCondition, parseWaitConditions } from '../../../operations/objects/wait-condition.ts';
 
 const job = {
   apiVersion: 'gantry.dev/v1',

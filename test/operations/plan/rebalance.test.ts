@@ -1,11 +1,11 @@
 /** `gantry rebalance` with the production scheduler, job controller and API server; nodes do at once what they are told. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { rebalance } from '../../../operations/plan/rebalance.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { rebalance } from '../../../operations/plan/rebalance.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { poolLabel, simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { Namespace, Node, NodePool, Task } from '../../../api/kinds/resources.ts';
-import { silentLogger } from '../../../lib/logger.ts';
 import type { Draft } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
 import { type LiveTraceOptions, simLive } from '../../../operations/simulate/live-trace.ts';
-import { onClock } from '../../../cluster/testing/test-cluster.ts';
-import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 

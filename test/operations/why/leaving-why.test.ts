@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
-import { whyLeaving } from '../../../operations/why/leaving-why.ts';
 import type { LiveCell } from '../../../operations/live-cell.ts';
+import { whyLeaving } from '../../../operations/why/leaving-why.ts';
 
 const startMs = Date.UTC(2030, 0, 1);
 const job = {

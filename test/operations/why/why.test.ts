@@ -1,11 +1,11 @@
 /** What `gantry why` says to those who may read their namespace, and not the whole cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Job, RoleBinding, Task } from '../../../api/kinds/resources.ts';
-import type { Output } from '../../../lib/terminal/output.ts';
 import type { Client } from '../../../client/client.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import type { Output } from '../../../lib/terminal/output.ts';
 import { whyQueued } from '../../../operations/why/queue-why.ts';
 import { why } from '../../../operations/why/what-if.ts';
-import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';

@@ -1,11 +1,11 @@
 /** Pools and a copy of a cell in a few words, for tests of scaling. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
-import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
-import { Profile } from '../../../scheduler/core/profile.ts';
 import { CellFork } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
 import type { Pool, PoolDecision } from '../../../scheduler/cluster-autoscaler/pool.ts';
 import { type Outcome, PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
+import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
+import { Profile } from '../../../scheduler/core/profile.ts';
 import { type NodeWords, nodeOf, type TaskWords, taskOf } from '../cell.ts';
 
 export interface PoolWords extends Partial<Omit<Pool, 'machine'>> {

@@ -1,8 +1,8 @@
 /** The library beyond what Fenzo has: reasons, plugins, ports, what it is told, and that no offer is overdrawn. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../lib/clock.ts';
 import examplePlugins from '../../../docs/examples/scheduler-plugins.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 import { type Offer, offersOf, type TaskRequest, taskScheduler } from '../../../scheduler/library/index.ts';
 import { nodeOf, taskOf } from '../cell.ts';
 

@@ -68,7 +68,10 @@ export function taskOf(words: PeerTask, fallbackName = ''): Task {
     apiVersion: Task.apiVersion,
     kind: Task.kind,
     metadata: {
-      ...{ namespace, name, labels, uid: `uid-of-${namespace}/${name}` },
+      namespace,
+      name,
+      labels,
+      uid: `uid-of-${namespace}/${name}`,
       ...pick(words, 'creationTimestamp'),
       ...pick(words, 'deletionTimestamp'),
     },

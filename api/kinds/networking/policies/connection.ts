@@ -52,7 +52,9 @@ export function judgeConnection(
     if (own.address === other.address) return { direction, allowed: true, why: 'Itself' };
     if (hostAddresses(task).includes(other.address)) return { direction, allowed: true, why: 'OwnNode' };
     const by = allowedBy(isolation, {
-      ...{ address: other.address, protocol, port },
+      address: other.address,
+      protocol,
+      port,
       isIn: (group, element) =>
         other.task !== undefined &&
         elementsOf(group, other.task, other.namespaceLabels ?? {}).includes(element),

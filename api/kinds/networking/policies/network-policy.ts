@@ -1,12 +1,13 @@
 /** NetworkPolicy (networking.k8s.io/v1): who may talk to the pods it selects, and to whom they may. */
-import type { Cause } from '../../../meta/api-error.ts';
+
 import { networkOf } from '../../../../lib/ip-address.ts';
+import type { Cause } from '../../../meta/api-error.ts';
 import { formatLabelSelector, type LabelSelector } from '../../../meta/label-selector.ts';
 import type { KubeObject } from '../../../meta/object-meta.ts';
 import { forbidden, requiredValue, unsupported } from '../../causes.ts';
-import { messageKind } from '../../stored-only/message-kind.ts';
 import { names } from '../../names.ts';
 import { validateSelector } from '../../selector-rules.ts';
+import { messageKind } from '../../stored-only/message-kind.ts';
 import { isWithin } from './address-block.ts';
 
 export type Protocol = 'TCP' | 'UDP' | 'SCTP';

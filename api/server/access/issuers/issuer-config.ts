@@ -3,9 +3,9 @@
  * (Kubernetes' AuthenticationConfiguration) or the `--oidc-*` flags, which say the same of one issuer.
  */
 import { Type } from 'typebox';
+import { isHttpsUrl } from '../../../../lib/https-url.ts';
 import { closedObject, list, oneOf, optional, text } from '../../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../../meta/api-error.ts';
-import { isHttpsUrl } from '../../../../lib/https-url.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { compileSchema } from '../../schema/schema.ts';
 

@@ -1,8 +1,8 @@
 /** Users who come with a token of an OpenID Connect provider that the operator trusts. */
 import { decodeJwt, errors, jwtVerify } from 'jose';
-import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Logger } from '../../../../lib/logger.ts';
+import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { User } from '../../user.ts';
 import type { Authenticator } from '../authenticate.ts';
 import { tokenAudience } from '../service-account-tokens.ts';

@@ -96,12 +96,15 @@ function compilePolicy(object: AnyObject): Policy {
     })),
     variables: (spec.variables ?? []).map((each) => ({ ...each, program: compiled(each.expression, free) })),
     rules: (spec.validations ?? []).map(({ expression, message, messageExpression, reason = 'Invalid' }) => ({
-      ...{ expression, message, reason },
+      expression,
+      message,
+      reason,
       program: compiled(expression, terms),
       messageProgram: messageExpression === undefined ? undefined : compiled(messageExpression, text),
     })),
     annotations: (spec.auditAnnotations ?? []).map(({ key, valueExpression: expression }) => ({
-      ...{ key, expression },
+      key,
+      expression,
       program: compiled(expression, free),
     })),
   };

@@ -80,7 +80,11 @@ export function reviewOf(
   const kind = optionKinds[operation];
   const dry = dryRun ? { dryRun: ['All'] } : {};
   const subject: Subject = {
-    ...{ call, operation, isFixed, name, dryRun },
+    call,
+    operation,
+    isFixed,
+    name,
+    dryRun,
     forms: formsOf(call, part),
     namespace: namespaceOf(call, name),
     options: kind === undefined ? null : { kind, apiVersion: 'meta.k8s.io/v1', ...dry },

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { type NodePool, nodePoolKind } from '../../../../api/kinds/autoscaling/node-pool.ts';
 import { templateNode } from '../../../../api/kinds/autoscaling/pool-template.ts';
+import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { compileSchema } from '../../../../api/server/schema/schema.ts';
 

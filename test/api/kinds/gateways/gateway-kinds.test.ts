@@ -1,7 +1,7 @@
 /** The kinds of the Gateway API as an API server takes them, in all their versions, and what kubectl prints of them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { TestServer } from '../../server/test-server.ts';
 import { conditionOf, definitions, untilCondition, untilGone } from '../../server/reconcilers/crontab.ts';
+import { TestServer } from '../../server/test-server.ts';
 
 let server: TestServer;
 beforeAll(async () => {
@@ -155,7 +155,9 @@ describe('who writes wrong', () => {
 describe('a definition of such a kind, as charts and standard-install.yaml bring it', () => {
   const name = `httproutes.${group}`;
   const version = (word: string, storage: boolean) => ({
-    ...{ name: word, served: true, storage },
+    name: word,
+    served: true,
+    storage,
     schema: {
       openAPIV3Schema: { type: 'object', 'x-kubernetes-validations': [{ rule: 'notYetKnown(self)' }] },
     },

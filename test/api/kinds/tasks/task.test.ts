@@ -117,7 +117,8 @@ describe('a task', () => {
       task(
         { nodeName: 'n1' },
         {
-          ...{ phase: 'Failed', reason: 'RoomReclaimed' },
+          phase: 'Failed',
+          reason: 'RoomReclaimed',
           containerStatuses: [
             {
               name: 'main',

@@ -119,8 +119,13 @@ it('what a Job does not say is filled in, and what was written once more changes
   const job = await write({}, 'bare');
   const { template: _template, selector: _selector, ...spec } = job.spec;
   expect(spec).toEqual({
-    ...{ backoffLimit: 6, completionMode: 'NonIndexed', completions: 1, manualSelector: false },
-    ...{ parallelism: 1, podReplacementPolicy: 'TerminatingOrFailed', suspend: false },
+    backoffLimit: 6,
+    completionMode: 'NonIndexed',
+    completions: 1,
+    manualSelector: false,
+    parallelism: 1,
+    podReplacementPolicy: 'TerminatingOrFailed',
+    suspend: false,
   });
   expect(job.metadata.labels).toMatchObject({ 'job-name': 'bare', 'controller-uid': job.metadata.uid });
   const again = {

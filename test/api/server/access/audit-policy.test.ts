@@ -36,7 +36,11 @@ beforeEach(() => {
 /** With the credentials in `request`, as over a socket. */
 const send = (url: string, request: Partial<ApiRequest> = {}) =>
   server.server.handle({
-    ...{ method: 'GET', url, headers: {}, body: Buffer.alloc(0), signal: new AbortController().signal },
+    method: 'GET',
+    url,
+    headers: {},
+    body: Buffer.alloc(0),
+    signal: new AbortController().signal,
     ...request,
   });
 const root = { commonName: 'root', organizations: ['system:masters'] };
@@ -132,16 +136,22 @@ describe('a policy', () => {
   };
 
   it.each([
-    ...['/healthz', '/version', '/apis', '/metrics', '/journal', '/measurements', '/backup', '/secret-keys'],
-    ...[
-      '/ui',
-      '/ui/api/jobs',
-      '/nothing',
-      '/api/v1//pods',
-      '*',
-      configMaps,
-      `${configMaps}/none?pretty=true`,
-    ],
+    '/healthz',
+    '/version',
+    '/apis',
+    '/metrics',
+    '/journal',
+    '/measurements',
+    '/backup',
+    '/secret-keys',
+
+    '/ui',
+    '/ui/api/jobs',
+    '/nothing',
+    '/api/v1//pods',
+    '*',
+    configMaps,
+    `${configMaps}/none?pretty=true`,
   ])('that matches everything records %s exactly once', async (url) => {
     follow({ level: 'Metadata' });
     const { status } = await server.get(url);

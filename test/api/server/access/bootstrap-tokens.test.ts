@@ -1,7 +1,7 @@
 /** Who comes with a bootstrap token: the rules are Kubernetes'. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { TestServer } from '../test-server.ts';
 
 const secrets = '/api/v1/namespaces/kube-system/secrets';

@@ -1,8 +1,8 @@
 /** One tenant's requests never keep out other tenants, administrators or system components. */
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../../../api/server/http/request.ts';
 import { componentNames, serviceAccountUser, type User } from '../../../../api/server/user.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { admin, configMapDraft, configMaps, nodeUser, TestServer } from '../test-server.ts';
 
 const reviews = '/apis/authentication.k8s.io/v1/selfsubjectreviews';

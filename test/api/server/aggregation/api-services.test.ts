@@ -43,7 +43,9 @@ let caBundle = '';
 beforeAll(async () => {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
-    ...{ commonName: 's', usage: 'server', days: 1 },
+    commonName: 's',
+    usage: 'server',
+    days: 1,
     hosts: ['front.default.svc'],
   });
   caBundle = Buffer.from(authority.certPem).toString('base64');
@@ -96,7 +98,9 @@ describe('an APIService', () => {
     const path = `/apis/${group}/v1/namespaces/default/things?a=b`;
     const { status, body } = await server.get(path, { user, headers });
     expect({ status, url: body.url, client: body.client }).toEqual({
-      ...{ status: 200, url: path, client: 'front-proxy-client' },
+      status: 200,
+      url: path,
+      client: 'front-proxy-client',
     });
     expect(body.headers).toMatchObject({
       'x-remote-user': 'ann',
@@ -162,7 +166,8 @@ describe('an APIService', () => {
     const name = `${reason.toLowerCase()}.example.com`;
     await register(name, { service });
     expect(await conditionOf(`v1.${name}`)).toMatchObject({
-      ...{ status: 'False', reason },
+      status: 'False',
+      reason,
       message: expect.stringContaining(message),
     });
     expect((await server.get(`/apis/${name}/v1/things`)).status).toBeGreaterThanOrEqual(404);
@@ -215,7 +220,9 @@ it('aggregated servers find whom to believe', async () => {
 it('a webhook may be behind a service as well', async () => {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
-    ...{ commonName: 's', usage: 'server', days: 1 },
+    commonName: 's',
+    usage: 'server',
+    days: 1,
     hosts: ['front.default.svc'],
   });
   const hooks = await startHookServer(
@@ -224,7 +231,9 @@ it('a webhook may be behind a service as well', async () => {
   );
   const reachable = await startReachableTask({ https: Number(new URL(hooks.url).port) });
   const webhook = {
-    ...{ name: 'w.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] },
+    name: 'w.example.com',
+    sideEffects: 'None',
+    admissionReviewVersions: ['v1'],
     rules: [{ operations: ['*'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] }],
     clientConfig: {
       service: { namespace: 'default', name: 'front', port: 80, path: '/a/b' },

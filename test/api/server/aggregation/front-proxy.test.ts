@@ -1,7 +1,7 @@
 /** What aggregated API servers are told to trust follows the cluster CA and the front proxy's. */
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { createCertificateAuthority } from '../../../../api/server/access/pki.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { TestServer } from '../test-server.ts';
 

@@ -1,8 +1,9 @@
 /** Server-side apply through the whole server: the rules one by one, and the examples of Kubernetes' documentation on our kinds. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import type { ManagedFieldsEntry } from '../../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { systemClock } from '../../../../lib/clock.ts';
-import type { ManagedFieldsEntry } from '../../../../api/meta/object-meta.ts';
+import { cronTabDefinition, define } from '../reconcilers/crontab.ts';
 import {
   type Answer,
   configMapDraft,
@@ -12,7 +13,6 @@ import {
   type RequestOptions,
   TestServer,
 } from '../test-server.ts';
-import { cronTabDefinition, define } from '../reconcilers/crontab.ts';
 
 const applyType = { 'content-type': 'application/apply-patch+yaml' };
 

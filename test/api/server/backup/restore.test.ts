@@ -1,12 +1,12 @@
 /** A backup is made and put back while the cluster runs, in the same cluster and in a new one. */
 import { afterEach, expect, it } from 'vitest';
 import { names } from '../../../../api/kinds/names.ts';
-import { systemClock } from '../../../../lib/clock.ts';
-import { silentLogger } from '../../../../lib/logger.ts';
-import { seededRandom } from '../../../../lib/random.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
+import { systemClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
+import { seededRandom } from '../../../../lib/random.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { nodeUser, TestServer, take } from '../test-server.ts';

@@ -1,9 +1,9 @@
 /** The report about the servers, and the removal of a dead one, with three real etcd members. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { systemClock } from '../../../../lib/clock.ts';
 import { EtcdEndpoints } from '../../../../api/store/etcd-endpoints.ts';
 import { probeMembers } from '../../../../api/store/etcd-members.ts';
 import { reportRows } from '../../../../cluster/control-plane-status.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { nodeUser, TestServer } from '../test-server.ts';

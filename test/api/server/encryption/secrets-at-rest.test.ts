@@ -3,8 +3,6 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
-import { silentLogger } from '../../../../lib/logger.ts';
 import { openEntries } from '../../../../api/server/backup/open-entries.ts';
 import { printKeys, writeKeyFile } from '../../../../api/server/encryption/key-file.ts';
 import { KeyRing } from '../../../../api/server/encryption/key-ring.ts';
@@ -14,6 +12,8 @@ import { readVersion } from '../../../../api/server/writes/versions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
 import { onClock } from '../../../../cluster/testing/test-cluster.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { TestServer } from '../test-server.ts';
 

@@ -6,7 +6,6 @@ import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import WebSocket, { WebSocketServer } from 'ws';
-import { sleep, systemClock } from '../../../../lib/clock.ts';
 import { exitStatus } from '../../../../api/meta/streams/stream-channels.ts';
 import type { AuditRecord } from '../../../../api/server/access/audit.ts';
 import { createAuthenticator, parseTokenTable } from '../../../../api/server/access/authenticate.ts';
@@ -17,6 +16,7 @@ import {
 } from '../../../../api/server/access/pki.ts';
 import { createAgentClient } from '../../../../api/server/agents/agent-client.ts';
 import type { StreamLimits } from '../../../../api/server/http/upgrade.ts';
+import { sleep, systemClock } from '../../../../lib/clock.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { type Answer, TestServer, taskDraft, tasks } from '../test-server.ts';
 

@@ -1,7 +1,7 @@
 /** The requests of the isolation tests, generated from the server's own discovery documents. */
 
-import { measuredThings } from '../../../../api/kinds/history/measurements.ts';
 import { controlPlanePath, serverPath } from '../../../../api/kinds/control-plane/control-plane.ts';
+import { measuredThings } from '../../../../api/kinds/history/measurements.ts';
 import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
 import { sourceFiles, textOf } from '../../../structure/source-tree.ts';
 import type { TestServer } from '../test-server.ts';

@@ -1,9 +1,9 @@
 /** Strategic merge patches, rule by rule, from the examples of their documentation and of kubectl. */
 import { describe, expect, test } from 'vitest';
+import { leaseKind } from '../../../../api/kinds/control-plane/lease.ts';
 import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { podDisruptionBudgetKind } from '../../../../api/kinds/disruptions/pod-disruption-budget.ts';
 import { jobKind } from '../../../../api/kinds/jobs/job.ts';
-import { leaseKind } from '../../../../api/kinds/control-plane/lease.ts';
 import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { serviceKind } from '../../../../api/kinds/services/service.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';

@@ -1,8 +1,8 @@
 /** The Service `kubernetes`, on API servers that share a store. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { TestServer } from '../test-server.ts';
 
 const service = '/api/v1/namespaces/default/services/kubernetes';

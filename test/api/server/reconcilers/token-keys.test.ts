@@ -1,9 +1,9 @@
 /** Servers with token keys of their own take each other's tokens. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { createTokenKey } from '../../../../api/server/access/pki.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { TestServer } from '../test-server.ts';
 
 const accounts = '/api/v1/namespaces/default/serviceaccounts';

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { humanDuration } from '../../../../lib/duration.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
-import { tableOf } from '../../../../api/server/responses/table.ts';
 import { KindTable } from '../../../../api/server/objects/kind-table.ts';
+import { tableOf } from '../../../../api/server/responses/table.ts';
+import { humanDuration } from '../../../../lib/duration.ts';
 
 const nowMs = Date.UTC(2030, 0, 1, 12);
 const nodes = new KindTable(builtinKinds).byPlural('', 'v1', 'nodes')!;
@@ -89,7 +89,12 @@ describe('tables', () => {
         selector: {},
         steps: [],
         guaranteed: {},
-        ...{ drivers: [], source: {}, pool: {}, priorityLevelConfiguration: {}, roles: [], resources: {} },
+        drivers: [],
+        source: {},
+        pool: {},
+        priorityLevelConfiguration: {},
+        roles: [],
+        resources: {},
         limit: {},
         template: { metadata: {}, spec: { containers: [] } },
         jobTemplate: { spec: { template: { spec: { containers: [] } } } },

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import WebSocket, { WebSocketServer } from 'ws';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { channel, socketOptions } from '../../../../api/meta/streams/stream-channels.ts';
 import { relay } from '../../../../api/server/streams/relay.ts';
 import { WebSocketStream } from '../../../../api/server/streams/web-socket-stream.ts';
 import { ChannelSocket } from '../../../../client/transport/channel-socket.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 
 const hourMs = 3_600_000;
 const chunk = Buffer.alloc(64 * 1024, 'x');

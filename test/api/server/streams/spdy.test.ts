@@ -2,7 +2,6 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { encodeData, SpdyFrames } from '../../../../api/meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../../../api/meta/streams/spdy-header-writer.ts';
 import { channel } from '../../../../api/meta/streams/stream-channels.ts';
@@ -12,6 +11,7 @@ import { HeaderReader } from '../../../../api/server/streams/spdy-headers.ts';
 import { SpdyPortConnection } from '../../../../api/server/streams/spdy-port-connection.ts';
 import { SpdySession } from '../../../../api/server/streams/spdy-session.ts';
 import type { SpdyStream } from '../../../../api/server/streams/spdy-stream.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { controlFrame, HeaderPacker, SpdyClient, words } from './spdy-client.ts';
 

@@ -1,7 +1,7 @@
 /** Events go by themselves, and a watch says so. */
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { TestServer } from '../test-server.ts';
 
 const events = '/api/v1/namespaces/default/events';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { KeyedLock } from '../../../../api/server/transactions/keyed-lock.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 
 /** A call that ends after two seconds without an answer. */
 function silentCall(clock: VirtualClock): () => Promise<never> {

@@ -1,10 +1,10 @@
 /** Group commit: together on the wire, each for itself in the outcome. */
 import { expect, it } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
-import { VirtualClock } from '../../../../lib/clock.ts';
 import { TransactionBatcher } from '../../../../api/server/transactions/transaction-batcher.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Transaction, TransactionResult } from '../../../../api/store/store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 
 const create = (key: string, text = key): Transaction => ({
   compares: [{ key, modRevision: 0 }],

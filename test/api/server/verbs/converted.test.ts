@@ -27,7 +27,10 @@ const schemaWith = (field: string) => ({
 const definition = (conversion: object) => ({
   metadata: { name: `things.${group}` },
   spec: {
-    ...{ group, scope: 'Namespaced', names: { plural: 'things', kind: 'Thing' }, conversion },
+    group,
+    scope: 'Namespaced',
+    names: { plural: 'things', kind: 'Thing' },
+    conversion,
     versions: [
       { name: 'v1', served: true, storage: true, schema: schemaWith('length') },
       { name: 'v2', served: true, storage: false, schema: schemaWith('size') },
@@ -70,7 +73,9 @@ async function create(size: number): Promise<string> {
   const name = `t${made++}`;
   const { status, body } = await server.post(things('v2'), { metadata: { name }, spec: { size } });
   expect({ status, apiVersion: body.apiVersion, spec: body.spec }).toEqual({
-    ...{ status: 201, apiVersion: `${group}/v2`, spec: { size } },
+    status: 201,
+    apiVersion: `${group}/v2`,
+    spec: { size },
   });
   return name;
 }
@@ -333,7 +338,9 @@ describe('admission webhooks for a converted kind', () => {
   async function register(type: 'validating' | 'mutating', path: string, apiVersions: string[]) {
     const url = `${configurations}/${type}webhookconfigurations`;
     const webhook = {
-      ...{ name: 'things.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] },
+      name: 'things.example.com',
+      sideEffects: 'None',
+      admissionReviewVersions: ['v1'],
       clientConfig: { url: `${hooks.url}/${path}`, caBundle: hooks.caBundle },
       rules: [{ apiGroups: [group], apiVersions, operations: ['CREATE'], resources: ['things'] }],
     };
@@ -345,7 +352,10 @@ describe('admission webhooks for a converted kind', () => {
   /** As over a socket, where `signal` is a getter of the prototype. */
   async function post(url: string, body: object): Promise<{ status: number; message: string }> {
     const request = Object.assign(Object.create({ signal: new AbortController().signal }), {
-      ...{ method: 'POST', url, user: admin, headers: { 'content-type': 'application/json' } },
+      method: 'POST',
+      url,
+      user: admin,
+      headers: { 'content-type': 'application/json' },
       body: Buffer.from(JSON.stringify(body)),
     });
     const answer = await server.server.handle(request);

@@ -143,8 +143,15 @@ describe('a request to a node', () => {
   });
 
   it.each([
-    ...['/images', '/logs/default/web/main', '/exec/default/web/main', '/', ''],
-    ...['/metrics/../images', '/metrics/%2e%2e/images', '/metrics%2F..%2Fimages', '//127.0.0.1/metrics'],
+    '/images',
+    '/logs/default/web/main',
+    '/exec/default/web/main',
+    '/',
+    '',
+    '/metrics/../images',
+    '/metrics/%2e%2e/images',
+    '/metrics%2F..%2Fimages',
+    '//127.0.0.1/metrics',
   ])('does not lead to %j, which has rights of its own', async (path) => {
     expect((await server.get(`/api/v1/nodes/n1/proxy${path}`)).status).toBe(404);
   });

@@ -1,7 +1,5 @@
 /** The watch cache defends itself against stores that lag, break, go back or are shared. */
 import { expect, it, vi } from 'vitest';
-import { systemClock, VirtualClock } from '../../../../lib/clock.ts';
-import { silentLogger } from '../../../../lib/logger.ts';
 import { CertificateEnds } from '../../../../api/server/access/certificate-ends.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
@@ -9,6 +7,8 @@ import { WatchCache } from '../../../../api/server/watch/watch-cache.ts';
 import type { WatchHubs } from '../../../../api/server/watch/watch-hubs.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store, WatchHandler } from '../../../../api/store/store.ts';
+import { systemClock, VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 
 const configMaps = { group: '', plural: 'configmaps' };
 

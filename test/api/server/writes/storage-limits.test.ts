@@ -1,8 +1,6 @@
 /** One namespace cannot fill the store, or push the history of others out of it. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../lib/clock.ts';
-import { silentLogger } from '../../../../lib/logger.ts';
 import { boundJournal } from '../../../../api/server/journal/journal.ts';
 import { fairShare } from '../../../../api/server/objects/fair-share.ts';
 import { journalPrefix, storageLimitsKey, versionPrefix } from '../../../../api/server/objects/keys.ts';
@@ -11,6 +9,8 @@ import { componentNames, type User } from '../../../../api/server/user.ts';
 import type { StorageSettings } from '../../../../api/server/writes/storage-limits.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { admin, configMapDraft, jobDraft, TestServer } from '../test-server.ts';
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
+import type { Client } from '../../../../client/client.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../../lib/logger.ts';
-import type { Client } from '../../../../client/client.ts';
 import type { Start } from '../../../../nodeagent/hooks/hook.ts';
 import { networkHook } from '../../../../nodeagent/hooks/network.ts';
 import { NodePolicies } from '../../../../nodeagent/network/policies/node-policies.ts';
@@ -31,8 +31,14 @@ function policiesWith(reason: 'Forbidden' | 'ServiceUnavailable'): NodePolicies 
   const refuse = () => Promise.reject(new ApiError(reason, 'no'));
   const client = { list: refuse, watch: refuse } as unknown as Client;
   policies = new NodePolicies({
-    ...{ client, services, directory, logger, clock, nodeAddresses: ['10.0.0.1'] },
-    ...{ tasks: () => [own], taskRanges: () => ['10.64.0.0/24'] },
+    client,
+    services,
+    directory,
+    logger,
+    clock,
+    nodeAddresses: ['10.0.0.1'],
+    tasks: () => [own],
+    taskRanges: () => ['10.64.0.0/24'],
   });
   return policies;
 }

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NetworkPolicy } from '../../../../api/kinds/resources.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';
+import type { Client } from '../../../../client/client.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
-import type { Client } from '../../../../client/client.ts';
 import { PolicyData } from '../../../../nodeagent/network/policies/policy-data.ts';
 import { ControlPlane } from '../../../controllers/control-plane.ts';
 

@@ -1,13 +1,13 @@
 /** Users with tokens of a real OpenID Connect provider. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../../../../lib/clock.ts';
-import { silentLogger } from '../../../../../lib/logger.ts';
 import {
   type IssuerConfig,
   issuerOfFlags,
   readIssuers,
 } from '../../../../../api/server/access/issuers/issuer-config.ts';
 import { TokenIssuers } from '../../../../../api/server/access/issuers/token-issuers.ts';
+import { systemClock } from '../../../../../lib/clock.ts';
+import { silentLogger } from '../../../../../lib/logger.ts';
 import { clientId, startTokenProvider, type TokenProvider } from '../../../../kit/token-provider.ts';
 import { TestServer } from '../../test-server.ts';
 
@@ -167,8 +167,11 @@ it('serves users with tokens, and tells where to get one', async () => {
   const ask = async (url: string, headers = {}) => {
     const signal = new AbortController().signal;
     const { status, body } = await server.server.handle({
-      ...{ method: 'GET', url, headers },
-      ...{ body: Buffer.alloc(0), signal },
+      method: 'GET',
+      url,
+      headers,
+      body: Buffer.alloc(0),
+      signal,
     });
     return { status, body: JSON.parse(String(body)) };
   };

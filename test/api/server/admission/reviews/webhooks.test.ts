@@ -106,8 +106,14 @@ describe('a webhook', () => {
     expect(hooks.seen).toEqual([
       {
         uid: expect.any(String),
-        ...{ kind, resource, requestKind: kind, requestResource: resource },
-        ...{ name: body.metadata.name, namespace: 'default', operation: 'CREATE', dryRun: false },
+        kind,
+        resource,
+        requestKind: kind,
+        requestResource: resource,
+        name: body.metadata.name,
+        namespace: 'default',
+        operation: 'CREATE',
+        dryRun: false,
         userInfo: { username: 'gantry-admin', groups: ['system:masters', 'system:authenticated'] },
         object: expect.objectContaining({ data: { x: 'y' }, kind: 'ConfigMap', apiVersion: 'v1' }),
         oldObject: null,
