@@ -3,9 +3,9 @@
  * back, whether anybody connects to its services.
  */
 
-import type { JobScale, JobScaleStatus } from '../../api/kinds/autoscaling/job-scale.ts';
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
 import { wholeBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts';
 import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';

@@ -3,8 +3,9 @@
  * whichever node it is. Of counters the last values are remembered, and their rate is what counts. A metric is the sum over
  * its labels; a task whose sum is below 0, or no number, has told nothing.
  */
-import type { JobScale } from '../../api/kinds/autoscaling/job-scale.ts';
+
 import type { MetricIdentifier } from '../../api/kinds/autoscaling/metrics.ts';
+import type { JobScale } from '../../api/kinds/jobs/job-scale.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';

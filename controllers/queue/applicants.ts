@@ -2,9 +2,9 @@
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { patientAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
-import { isStandalone, waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';

@@ -1,10 +1,10 @@
 /** What the queue controller decides, from queues and the jobs and standalone tasks in them: share-out.ts over objects. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { reservationOf, unitIn, unitRooms } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import { defaultPriorityClassName } from '../../api/kinds/scheduling/priority-bands.ts';
-import { isStandalone } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { resourceList } from '../../api/meta/quantity.ts';
 import {

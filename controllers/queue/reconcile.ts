@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {
   Framework,
@@ -19,7 +20,6 @@ import {
   type Resource,
   Task,
 } from '../../api/kinds/resources.ts';
-import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';

@@ -6,6 +6,7 @@
  * gives up its units, so that a Reservation never adds to what a queue can hold.
  */
 
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import {
   chooseUnit,
   reservationOf,
@@ -14,7 +15,6 @@ import {
   unitRooms,
 } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
-import { isStandalone } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';

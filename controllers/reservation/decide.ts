@@ -9,10 +9,10 @@
  */
 
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import { isDaily, type Window, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
-import { waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';

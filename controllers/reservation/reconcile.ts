@@ -1,9 +1,9 @@
 /** The reservation controller: makes and removes the units of reservations, and says what has become of them. */
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { isDaily, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
-import { isStandalone } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason, messageOf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';

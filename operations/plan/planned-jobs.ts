@@ -5,8 +5,8 @@
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
-import { outsideQueue, waitsForQueue } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';

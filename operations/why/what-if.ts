@@ -3,9 +3,9 @@
  * client, lets the pure part answer, prints the answer.
  */
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { queueGate } from '../../api/kinds/jobs/queued-task.ts';
 import { frameworkScheduler, systemNamespace } from '../../api/kinds/names.ts';
 import { Lease, NodePool, Task } from '../../api/kinds/resources.ts';
-import { queueGate } from '../../api/kinds/scheduling/queued-task.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

@@ -11,13 +11,11 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
-import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from '../autoscaling/job-scale.ts';
 import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
 import { wholeBehavior } from '../autoscaling/scaling-rules.ts';
 import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, usualRunPolicy } from '../names.ts';
-import { gangCauses, gangShape } from '../scheduling/gang.ts';
 import {
   alwaysGiven,
   closedObject,
@@ -34,6 +32,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
+import { gangCauses, gangShape } from '../tasks/gang.ts';
 import { runPolicyShape } from '../tasks/run-policy.ts';
 import { defaultTemplateSpec, validateTemplateSpec } from '../tasks/task-spec.ts';
 import { specWarnings } from '../tasks/task-warnings.ts';
@@ -46,6 +45,7 @@ import {
   promotedTemplateAnnotation,
   reservationLabel,
 } from './job-labels.ts';
+import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
 import { isFinished, isWorkQueue, readiness, usualBackoffLimit, wantedTasks } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';

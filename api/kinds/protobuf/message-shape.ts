@@ -1,7 +1,6 @@
 /** The schema of a kind whose fields are told in a table. */
 import Type, { type TSchema } from 'typebox';
 import type { KindNames } from '../names.ts';
-import { nodeSelectorTermsShape } from '../scheduling/task-affinity.ts';
 import {
   closedObject,
   conditionsShape,
@@ -17,6 +16,7 @@ import {
   stringMap,
   withDefault,
 } from '../shapes.ts';
+import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { certificatesMessages } from './certificates-messages.ts';
 import { devicesMessages } from './devices-messages.ts';
 import { flowControlMessages } from './flow-control-messages.ts';

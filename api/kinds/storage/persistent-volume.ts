@@ -11,7 +11,6 @@ import { keepFinalizer } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { nodeSelectorTermsShape } from '../scheduling/task-affinity.ts';
 import {
   closedObject,
   kept,
@@ -26,6 +25,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
+import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
 import { nodeOfVolume, volumeProtection } from './volume-names.ts';
 

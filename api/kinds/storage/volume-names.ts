@@ -1,7 +1,7 @@
 /** What is written in objects about volumes that live on nodes: names and marks that clients need without the schemas. */
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { hostnameLabel } from '../names.ts';
-import type { NodeSelectorTerm } from '../scheduling/task-affinity.ts';
+import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
 
 /** StorageClass.provisioner of volumes that are directories of nodes, made where their first task goes. */
 export const localProvisioner = 'gantry.dev/local';

@@ -2,7 +2,6 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { names } from '../names.ts';
-import { gangShape } from '../scheduling/gang.ts';
 import {
   closedObject,
   conditionsShape,
@@ -18,6 +17,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
+import { gangShape } from './gang.ts';
 import { runPolicyShape } from './run-policy.ts';
 import { resourcesShape } from './task-container.ts';
 import { ephemeralContainerShape } from './task-ephemeral.ts';

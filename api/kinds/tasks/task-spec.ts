@@ -7,17 +7,6 @@ import type { Cause } from '../../meta/api-error.ts';
 import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { defaultScheduler } from '../names.ts';
 import {
-  type Affinity,
-  affinityShape,
-  type NodeSelectorTerm,
-  validateAffinity,
-} from '../scheduling/task-affinity.ts';
-import {
-  type SpreadConstraint,
-  spreadConstraintsShape,
-  validateSpread,
-} from '../scheduling/topology-spread.ts';
-import {
   atomic,
   choice,
   closedObject,
@@ -33,6 +22,7 @@ import {
 import { bandwidthCauses } from './bandwidth.ts';
 import { gpuMilli, wholeDevice } from './devices.ts';
 import { taskSecurityShape, validateTaskSecurity } from './security-context.ts';
+import { type Affinity, affinityShape, type NodeSelectorTerm, validateAffinity } from './task-affinity.ts';
 import {
   type Container,
   type ContainerPort,
@@ -47,6 +37,7 @@ import type { ResourceFieldRef } from './task-downward.ts';
 import { taskNameFields, validateTaskNames } from './task-names.ts';
 import { areSamePort, hostPortKey, isNodePort, taskRequests, wantsAnyPort } from './task-request.ts';
 import { validateContainerFiles, validateVolumes, volumeShape } from './task-volumes.ts';
+import { type SpreadConstraint, spreadConstraintsShape, validateSpread } from './topology-spread.ts';
 
 export {
   type Affinity,

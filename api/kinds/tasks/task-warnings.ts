@@ -4,8 +4,8 @@
  */
 import { parseQuantity } from '../../meta/quantity.ts';
 import { renamedLabels } from '../nodes/node-labels.ts';
-import type { NodeSelectorTerm } from '../scheduling/task-affinity.ts';
 import { bandwidthWarnings } from './bandwidth.ts';
+import type { NodeSelectorTerm } from './task-affinity.ts';
 import type { Container } from './task-container.ts';
 import { probeKinds } from './task-probes.ts';
 import type { TemplateSpec } from './task-spec.ts';

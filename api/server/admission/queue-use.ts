@@ -2,19 +2,19 @@
  * Who may use which queue: the namespace's own (its label `gantry.dev/queue`) everybody who may make jobs there, any other
  * only who has the verb `use` on it. Jobs that name none are in that of their namespace. What a queue counts of tasks is
  * for the controllers to change: users can neither put tasks into a queue nor let them grow there. Tasks of frameworks are
- * put there by who launches them. Any other task without a job waits for the queue of its namespace (api/kinds/scheduling/queued-task.ts).
+ * put there by who launches them. Any other task without a job waits for the queue of its namespace (api/kinds/jobs/queued-task.ts).
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
-import { names } from '../../kinds/names.ts';
-import type { Job, Task } from '../../kinds/resources.ts';
 import {
   isStandalone,
   outsideQueue,
   queueGate,
   standaloneLabel,
   waitsForQueue,
-} from '../../kinds/scheduling/queued-task.ts';
+} from '../../kinds/jobs/queued-task.ts';
+import { names } from '../../kinds/names.ts';
+import type { Job, Task } from '../../kinds/resources.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';

@@ -1,9 +1,9 @@
 /** How many replicas: the scale subresource of any kind that has them, as autoscaling/v1 Scale, and the demand for a job. */
 
 import { durationMs } from '../../../lib/duration.ts';
-import type { JobScale } from '../../kinds/autoscaling/job-scale.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
+import type { JobScale } from '../../kinds/jobs/job-scale.ts';
 import { wantedTasks } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job } from '../../kinds/resources.ts';

@@ -2,7 +2,7 @@
  * Who is on each node: the tasks that hold something of a slot. Part of the node table, kept up by the cluster
  * state; whoever changes a resident tells the table (`noteChange`).
  */
-import type { Gang } from '../../../api/kinds/scheduling/gang.ts';
+import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
 
 /** As the start of who is not bound yet: nobody runs for a shorter time. */

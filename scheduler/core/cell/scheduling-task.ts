@@ -8,9 +8,9 @@ import {
   reservationFor,
   reservationOf,
 } from '../../../api/kinds/reservations/reservation-units.ts';
-import type { Gang } from '../../../api/kinds/scheduling/gang.ts';
 import { asLent } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
+import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { commonSpec } from '../../../api/kinds/tasks/task-changes.ts';

@@ -6,7 +6,7 @@ import type { Static } from 'typebox';
 import { durationError, durationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
-import { scaledShares } from '../jobs/job-state.ts';
+import { behaviorCauses, behaviorShape } from '../autoscaling/scaling-behavior.ts';
 import {
   closedObject,
   count,
@@ -20,7 +20,7 @@ import {
 } from '../shapes.ts';
 import { portReference } from '../tasks/task-probes.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
-import { behaviorCauses, behaviorShape } from './scaling-behavior.ts';
+import { scaledShares } from './job-state.ts';
 
 const share = (resource: string) =>
   optional(

@@ -3,8 +3,8 @@
  * gate, and the queue controller removes it when the queue has capacity. Free of schemas.
  */
 
-import { queueLabel } from '../jobs/job-labels.ts';
 import type { Task } from '../tasks/task.ts';
+import { queueLabel } from './job-labels.ts';
 
 /** Label that the API server gives such a task, beside the name of its queue. */
 export const standaloneLabel = 'gantry.dev/standalone';
