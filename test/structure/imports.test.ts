@@ -3,35 +3,25 @@ import { describe, expect, it } from 'vitest';
 import { circlesIn, imports, loadedAtStart } from './source-imports.ts';
 import { sourceFiles, textOf } from './source-tree.ts';
 
-/** ARCHITECTURE's table: who may import whom. A folder may always import itself. */
-const mayImport: Record<string, readonly string[]> = {
-  'api/meta': [],
-  'api/kinds': ['api/meta'],
-  'api/store': ['api/meta'],
-  'api/server': ['api/meta', 'api/kinds', 'api/store'],
-  client: ['api/meta', 'api/kinds'],
-  controllers: ['client', 'api/meta', 'api/kinds'],
-  scheduler: ['client', 'api/meta', 'api/kinds'],
-  nodeagent: ['client', 'api/meta', 'api/kinds'],
-  frameworks: ['client', 'api/meta', 'api/kinds'],
-  cli: ['client', 'api/meta', 'api/kinds'],
-  web: ['api/meta', 'api/kinds'],
-  cluster: [
-    'client',
-    'api/meta',
-    'api/kinds',
-    'api/store',
-    'api/server',
-    'controllers',
-    'scheduler',
-    'nodeagent',
-    'frameworks',
-    'cli',
-  ],
-};
+const sdk = ['lib', 'api/meta', 'api/kinds', 'client'];
+const components = ['controllers', 'scheduler', 'nodeagent', 'mesos'];
 
-/** The one door that goes up: the CLI loads the local cluster's commands when they are called. */
-const allowedEdges = new Set(['cli -> cluster/commands.ts', 'cli -> cluster/options.ts']);
+/** The layers of ARCHITECTURE.md: what each folder may import, besides itself. */
+const mayImport: Record<string, readonly string[]> = {
+  lib: [],
+  'api/meta': ['lib'],
+  'api/kinds': ['lib', 'api/meta'],
+  'api/store': ['lib', 'api/meta'],
+  'api/server': ['lib', 'api/meta', 'api/kinds', 'api/store'],
+  client: ['lib', 'api/meta', 'api/kinds'],
+  ...Object.fromEntries(components.map((component) => [component, sdk])),
+  cluster: [...sdk, ...components, 'api/store', 'api/server'],
+  operations: [...sdk, ...components],
+  'dashboard/server': [...sdk, 'operations'],
+  'dashboard/web': ['lib', 'api/meta', 'api/kinds'],
+  // `gantry mesos` and `gantry dashboard` start those servers.
+  cli: [...sdk, 'operations', 'cluster', 'mesos', 'dashboard/server'],
+};
 
 const folders = Object.keys(mayImport);
 
@@ -55,9 +45,7 @@ describe('imports', () => {
   it('never go against the table of folders', () => {
     const wrong = imports.filter(({ from, to }) => {
       const [source, target] = [folderOf(from), folderOf(to)];
-      return (
-        source !== target && !mayImport[source]?.includes(target) && !allowedEdges.has(`${source} -> ${to}`)
-      );
+      return source !== target && !mayImport[source]?.includes(target);
     });
     expect(wrong.map(({ from, to }) => `${from} imports ${to}`)).toEqual([]);
   });

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { imports } from './source-imports.ts';
 
 /**
- * The rooms of a folder, and the files beside them, in the order in which they know each other: each may import
- * those after it. What stands in one line is in no order: neither knows the other.
+ * The subfolders and files of a folder, from the top layer down: each may import those on later lines. Entries on the same
+ * line do not import each other.
  */
 const orders: Record<string, readonly string[]> = {
   'api/server': [
@@ -13,43 +13,39 @@ const orders: Record<string, readonly string[]> = {
     'aggregation',
     'route backup control-plane',
     'health',
-    'upkeep documents computed verbs journal',
+    'reconcilers discovery computed verbs journal',
     'state-metrics',
     'binding admission apply',
     'call',
     'writes agents',
     'access',
     'watch',
-    'answers patch protobuf',
+    'responses patch protobuf',
     'http',
     'streams transactions metrics user',
-    'sealing',
+    'encryption',
     'objects',
     'schema',
   ],
   'api/kinds': [
     'registry',
-    'resources',
-    'policies',
-    'workloads foreign gateways limits reservations disruptions',
-    'pods jobs probes access services admission',
-    'storage',
-    'messages',
-    'tasks',
-    'placement alarms',
-    'newer-event',
-    'scaling-behavior',
-    'scaling-rules',
-    'custom nodes event projected-credentials task-identity',
-    'define-kind selector-rules shapes formats causes human-duration',
+    'disruptions mesos networking reservations workloads',
+    'certificates gateways jobs quotas',
+    'autoscaling services stored-only',
+    'pods protobuf scheduling storage',
+    'admission probes tasks',
+    'access alerts control-plane custom history nodes',
+    'define-kind resources shapes',
     'names',
-    'foreign-names',
+    'causes foreign-names formats selector-rules',
   ],
 };
 
-describe.each(Object.entries(orders))('the rooms of %s', (folder, order) => {
-  const rankOf = new Map(order.flatMap((line, rank) => line.split(' ').map((room) => [room, rank] as const)));
-  const roomOf = (file: string) =>
+describe.each(Object.entries(orders))('the subfolders of %s', (folder, order) => {
+  const rankOf = new Map(
+    order.flatMap((line, rank) => line.split(' ').map((entry) => [entry, rank] as const)),
+  );
+  const entryOf = (file: string) =>
     file
       .slice(folder.length + 1)
       .split('/')[0]!
@@ -57,15 +53,15 @@ describe.each(Object.entries(orders))('the rooms of %s', (folder, order) => {
   const within = imports.filter(({ from, to }) => [from, to].every((file) => file.startsWith(`${folder}/`)));
 
   it('all have their place in the order', () => {
-    const rooms = new Set(within.flatMap(({ from, to }) => [roomOf(from), roomOf(to)]));
-    expect([...rooms].filter((room) => !rankOf.has(room))).toEqual([]);
-    expect([...rankOf.keys()].filter((room) => !rooms.has(room))).toEqual([]);
+    const entries = new Set(within.flatMap(({ from, to }) => [entryOf(from), entryOf(to)]));
+    expect([...entries].filter((entry) => !rankOf.has(entry))).toEqual([]);
+    expect([...rankOf.keys()].filter((entry) => !entries.has(entry))).toEqual([]);
   });
 
   it('import only what comes after them', () => {
     const wrong = within.filter(({ from, to }) => {
-      const [room, other] = [roomOf(from), roomOf(to)];
-      return room !== other && rankOf.get(room)! >= rankOf.get(other)!;
+      const [entry, other] = [entryOf(from), entryOf(to)];
+      return entry !== other && rankOf.get(entry)! >= rankOf.get(other)!;
     });
     expect(wrong.map(({ from, to }) => `${from} imports ${to}`)).toEqual([]);
   });
