@@ -8,8 +8,8 @@ import { clusterNames } from '../cluster/local/local-cluster-name.ts';
 import type { Clock } from '../lib/clock.ts';
 import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
+import { UsageError } from '../lib/usage-error.ts';
 import type { CommandContext, LocalCluster } from './command.ts';
-import { UsageError } from './output/failure.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 

@@ -1,10 +1,11 @@
 /** The command line: from the table of commands to commander's program, and from words to a call. */
 import { Command, CommanderError, Option } from 'commander';
+import { UsageError } from '../lib/usage-error.ts';
 import type { CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
 import { commandContext, type World } from './context.ts';
 import { doneElsewhere } from './elsewhere.ts';
-import { exitCodes, reportFailure, UsageError } from './output/failure.ts';
+import { exitCodes, reportFailure } from './output/failure.ts';
 import type { GlobalOptions } from './session.ts';
 import { clientVersion } from './version.ts';
 

@@ -1,9 +1,9 @@
 /** `gantry api-resources` and `api-versions`: what the server serves. */
 
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface ApiResourcesOptions {
   output?: string;

@@ -3,6 +3,7 @@ import { Job } from '../../api/kinds/resources.ts';
 import { asApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import {
   type Applied,
   type ApplySettings,
@@ -24,7 +25,7 @@ import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followJob } from '../jobs/follow-job.ts';
-import { eachReported, severalReported, UsageError, type Words } from '../output/failure.ts';
+import { eachReported, severalReported, type Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 
 export interface ApplyOptions extends FileOptions, WriteOptions {

@@ -12,8 +12,8 @@ import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { sealingKeyOf } from '../../api/meta/sealing-key.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface BackupOptions {
   keep?: string;

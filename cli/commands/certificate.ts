@@ -4,8 +4,8 @@ import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/options.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 import { untilInterrupted } from './local-cluster.ts';
 
 export const root: CommandFunction<object> = async (context) => {

@@ -1,6 +1,7 @@
 /** `gantry completion SHELL`: the script that makes a shell ask `gantry __complete` at every Tab. */
+
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 /** Each calls the program as it was typed, so `./gantry` completes as well as an installed one. */
 const scripts: Record<string, string> = {

@@ -1,8 +1,8 @@
 /** `gantry dashboard`: the cluster in a browser. Handed on to the code that serves it. */
 
 import { viewerIn } from '../../dashboard/server/viewer.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface DashboardFlags {
   port: string;

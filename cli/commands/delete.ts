@@ -6,6 +6,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { DeleteParameters } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { dryRunSuffix, parseDryRun } from '../../operations/apply/dry-run.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
@@ -15,7 +16,7 @@ import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { severalReported, UsageError, type Words } from '../output/failure.ts';
+import { severalReported, type Words } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 

@@ -4,6 +4,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import { lineDiff } from '../../lib/terminal/line-diff.ts';
 import { printable } from '../../lib/terminal/output.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { applyManager, applyTogether } from '../../operations/apply/apply-objects.ts';
 import { writeParameters } from '../../operations/apply/dry-run.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
@@ -17,7 +18,7 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { journalOf } from '../history/journal.ts';
 import { parseMoment } from '../history/moment.ts';
 import { pastRevision } from '../history/past-revision.ts';
-import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
+import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
 export interface DiffOptions extends FileOptions {

@@ -1,10 +1,10 @@
 /** `gantry explain job.spec.update`: documents types and fields, from the server's OpenAPI v3. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { schemaReader } from '../../operations/objects/documented-schema.ts';
 import type { CommandFunction } from '../command.ts';
 import { explainField } from '../output/explanation.ts';
-import { UsageError } from '../output/failure.ts';
 import type { OpenApiSchema, SchemaReader } from '../output/openapi-schema.ts';
 
 export interface ExplainOptions {

@@ -2,11 +2,12 @@
 import { names } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { TableWriter } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownType } from '../../operations/objects/resource-names.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { exitCodes, reportFailure, UsageError } from '../output/failure.ts';
+import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { sortRows } from '../output/row-order.ts';

@@ -1,12 +1,13 @@
 /** `gantry label` and `annotate`: sets (`key=value`) and removes (`key-`) labels or annotations. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 
 export interface LabelOptions {

@@ -5,6 +5,7 @@
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import {
   dryRunSuffix,
   parseDryRun,
@@ -15,7 +16,7 @@ import { type Located, namedObjects } from '../../operations/objects/object-sour
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { isUnchanged } from '../../operations/objects/unchanged.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { differingLists } from './patch-default.ts';
 

@@ -4,11 +4,11 @@
  * request more or less. Changes nothing.
  */
 
+import { UsageError } from '../../lib/usage-error.ts';
 import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import type { CommandFunction } from '../command.ts';
 import { movesWanted, type RebalanceFlags } from '../nodes/rebalance.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface PlanOptions extends FileOptions, RebalanceFlags {
   output?: string;

@@ -22,8 +22,8 @@ import { material } from '../../client/access/kubeconfig-user.ts';
 import type { Client } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface RevokeOptions {
   user?: string[];

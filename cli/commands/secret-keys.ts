@@ -3,8 +3,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../api/meta/api-error.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 const path = '/secret-keys';
 

@@ -1,6 +1,7 @@
 /** `gantry sim`: the scheduler over a trace or a checkpoint of the cluster. Handed on to the code that can run it. */
+
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface SimCommandOptions {
   nodes?: string;

@@ -1,6 +1,7 @@
 /** `gantry version`: of this program, and of the server when there is one. */
+
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 import { clientVersion } from '../version.ts';
 
 export interface VersionOptions {

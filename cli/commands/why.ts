@@ -3,6 +3,7 @@ import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/k
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { whyConnection } from '../../operations/why/connection-why.ts';
 import { whyPool } from '../../operations/why/pool-why.ts';
 import { whyReservation } from '../../operations/why/reservation-why.ts';
@@ -10,7 +11,6 @@ import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
-import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { isTaskKind, taskNamed } from '../tasks/task-name.ts';
 

@@ -9,6 +9,7 @@ import type { Client, Write } from '../../client/client.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
@@ -19,7 +20,7 @@ import {
   type SettingsBack,
   settingsBack,
 } from '../jobs/job-settings.ts';
-import { eachReported, exitCodes, UsageError } from '../output/failure.ts';
+import { eachReported, exitCodes } from '../output/failure.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Edit, Version } from './recorded-versions.ts';
 

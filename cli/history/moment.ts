@@ -3,7 +3,7 @@
  * `2026-12-24 02:00`, or RFC 3339.
  */
 import { durationMs } from '../../lib/duration.ts';
-import { UsageError } from '../output/failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 const weekdays = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 

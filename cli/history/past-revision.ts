@@ -6,7 +6,7 @@ import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { UsageError } from '../output/failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { parseMoment } from './moment.ts';
 
 /** No store remembers its revisions for so long. */

@@ -11,8 +11,9 @@ import { accountOf } from '../../api/kinds/tasks/task-account.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { exitCodes, UsageError } from '../output/failure.ts';
+import { exitCodes } from '../output/failure.ts';
 import { journalOf } from './journal.ts';
 import { parseMoment } from './moment.ts';
 

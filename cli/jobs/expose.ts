@@ -8,9 +8,10 @@ import { ConfigMap, Ingress, Secret, Service } from '../../api/kinds/resources.t
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { automaticSecret, type ExposeOptions, ingressSpec, serviceFor, serviceOf } from './plan-exposure.ts';
 

@@ -2,7 +2,7 @@
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Ingress, Service } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { UsageError } from '../output/failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 export interface ExposeOptions {
   host: string;

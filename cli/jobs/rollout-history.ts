@@ -19,12 +19,13 @@ import type { Client, Patch } from '../../client/client.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { toYaml } from '../../operations/apply/yaml-text.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import { history, undo } from '../history/history.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import { isJob, rollingNamed } from './rollout.ts';
 
 interface Version {

@@ -1,10 +1,11 @@
 /** `gantry scale`: sets how many tasks a job keeps alive, through the scale subresource. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath } from '../../client/resource-path.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 
 export interface ScaleOptions {

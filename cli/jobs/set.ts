@@ -4,6 +4,7 @@
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import {
   dryRunSuffix,
   parseDryRun,
@@ -19,7 +20,7 @@ import {
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 
 interface SetOptions extends WriteOptions, SelectionOptions {

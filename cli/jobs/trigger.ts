@@ -1,9 +1,10 @@
 /** `gantry trigger`: starts a job of a cron job now, whatever its schedule says. */
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { CronJob, Job } from '../../api/kinds/resources.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { namedObjects } from '../../operations/objects/object-source.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 
 export const trigger: CommandFunction = async (context, args) => {
   const { io, clock, session } = context;

@@ -8,8 +8,8 @@ import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface KubeconfigOptions {
   group?: string[];

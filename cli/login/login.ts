@@ -8,8 +8,8 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
 import { logInWith, type Provider, providersOf, renewTokens } from '../../client/access/provider-login.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 import { endOf, TokenCache } from './token-cache.ts';
 
 export interface ProviderOptions {

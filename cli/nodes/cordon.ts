@@ -1,8 +1,9 @@
 /** `gantry cordon` and `uncordon`: whether new tasks may come to a node. Running tasks stay. */
 import { Node } from '../../api/kinds/resources.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 
 export const cordon: CommandFunction<object> = (context, args) => setUnschedulable(context, args, true);
 export const uncordon: CommandFunction<object> = (context, args) => setUnschedulable(context, args, false);

@@ -11,8 +11,9 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { nodeNames, workOnNodes } from './node-work.ts';
 

@@ -1,8 +1,8 @@
 /** `gantry rebalance`: moves tasks of services to better places, one at a time. */
 
 import { parseDuration } from '../../lib/terminal/age.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction, LocalCluster } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 
 export interface RebalanceFlags {
   moves?: string;

@@ -14,8 +14,9 @@ import { createJoinToken } from '../../client/access/join-tokens.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, UsageError } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 
 interface CreateOptions {
   server?: boolean;

@@ -1,5 +1,5 @@
 /** `-o custom-columns=NAME:.metadata.name,NODE:.spec.nodeName`: a table of JSONPaths. */
-import { UsageError } from './failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { evaluate, valueText } from './jsonpath.ts';
 import { type Path, parsePath } from './jsonpath-parser.ts';
 

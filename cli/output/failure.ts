@@ -4,14 +4,7 @@
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
-
-/** The command line itself makes no sense. */
-export class UsageError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = 'UsageError';
-  }
-}
+import { UsageError } from '../../lib/usage-error.ts';
 
 /** The last one is the shell's, for a program that Ctrl-C ended. */
 export const exitCodes = { ok: 0, failed: 1, usage: 2, interrupted: 130 } as const;

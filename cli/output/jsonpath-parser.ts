@@ -4,7 +4,7 @@
  *
  *   {range .items[*]}{.metadata.name}{"\t"}{.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}
  */
-import { UsageError } from './failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 export type Step =
   | { type: 'field'; names: string[] }

@@ -1,10 +1,10 @@
 /** `-o`: which form a command's objects are printed in, and the printing of all forms but the table. */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { sorted } from '../../operations/apply/canonical-json.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { fullName } from '../../operations/objects/resource-names.ts';
-import { UsageError } from './failure.ts';
 
 export type OutputFormat =
   | { type: 'table'; wide: boolean }

@@ -1,6 +1,6 @@
 /** `--sort-by`: rows or objects ordered by the value at a JSONPath. */
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import { UsageError } from './failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { evaluate, order } from './jsonpath.ts';
 import { parsePath } from './jsonpath-parser.ts';
 

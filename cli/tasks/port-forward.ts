@@ -2,8 +2,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { exitCodes, failureText, UsageError } from '../output/failure.ts';
+import { exitCodes, failureText } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { forwardTarget } from './forward-target.ts';
 import { tunnel } from './port-tunnel.ts';

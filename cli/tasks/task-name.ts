@@ -16,8 +16,8 @@ import {
 import { isServing, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
-import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { byName } from './task-arrivals.ts';
 

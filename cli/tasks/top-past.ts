@@ -3,10 +3,11 @@ import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kind
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { parseMoment } from '../history/moment.ts';
-import { exitCodes, UsageError } from '../output/failure.ts';
+import { exitCodes } from '../output/failure.ts';
 
 export interface TopOptions {
   selector?: string;

@@ -16,9 +16,9 @@ import {
 } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { UsageError } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { type TopOptions, topPast } from './top-past.ts';
 

@@ -1,7 +1,7 @@
 /** Durations as kubectl writes them (`5s`, `3m20s`, `4d2h`) and reads them (`1m30s`, `250ms`). */
 
-import { UsageError } from '../../cli/output/failure.ts';
 import { durationError, durationMs, humanDuration } from '../duration.ts';
+import { UsageError } from '../usage-error.ts';
 
 /** Time since `timestamp` (RFC 3339); `<unknown>` when there is none. */
 export function age(timestamp: string | null | undefined, nowMs: number): string {

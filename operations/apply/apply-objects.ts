@@ -4,8 +4,8 @@
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
-import { UsageError } from '../../cli/output/failure.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { isUnchanged } from '../objects/unchanged.ts';
 import type { WantedObject } from './manifest-objects.ts';
 import { sparingReplicas } from './scaled-replicas.ts';

@@ -1,7 +1,7 @@
 /** `--dry-run` and `--validate`: flags of all commands that write. */
 
-import { UsageError } from '../../cli/output/failure.ts';
 import type { WriteParameters } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 /** `client`: nothing is sent. `server`: the server checks and answers, but stores nothing. */
 export type DryRun = 'none' | 'client' | 'server';

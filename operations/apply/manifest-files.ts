@@ -3,7 +3,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { CommandContext } from '../../cli/command.ts';
-import { UsageError } from '../../cli/output/failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { Manifest } from './manifest.ts';
 
 export interface FileOptions {

@@ -1,9 +1,9 @@
 /** Objects as they are (not as tables): by name, or all that selectors leave, in pages. */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { UsageError } from '../../cli/output/failure.ts';
 import { pastOf, type Query } from '../../cli/output/table-source.ts';
 import type { Session } from '../../cli/session.ts';
 import type { ObjectKey } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { ApiResource } from './discovery.ts';
 import { parseTargets, type Target } from './target.ts';
 

@@ -3,7 +3,7 @@
  * here goes into request paths, so names are checked first.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { UsageError } from '../../cli/output/failure.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import type { ApiResource, Discovery } from './discovery.ts';
 
 /** One resource, and the objects of it that are meant; no names means all of them. */

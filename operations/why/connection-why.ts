@@ -12,10 +12,10 @@ import { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
 import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext } from '../../cli/command.ts';
-import { UsageError } from '../../cli/output/failure.ts';
 import type { Session } from '../../cli/session.ts';
 import { taskNamed } from '../../cli/tasks/task-name.ts';
 import { canonicalAddress, familyOf } from '../../lib/ip-address.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 interface Port {
   protocol: Protocol;

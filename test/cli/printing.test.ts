@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { UsageError } from '../../cli/output/failure.ts';
 import { parseOutputFormat } from '../../cli/output/output-format.ts';
 import { sortRows } from '../../cli/output/row-order.ts';
 import type { TableColumn } from '../../cli/output/table-source.ts';
@@ -8,6 +7,7 @@ import { humanDuration } from '../../lib/duration.ts';
 import { age, parseDuration } from '../../lib/terminal/age.ts';
 import { printable, printableLog, processOutput, styled } from '../../lib/terminal/output.ts';
 import { formatTable, TableWriter } from '../../lib/terminal/table.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 const second = 1000;
 const minute = 60 * second;

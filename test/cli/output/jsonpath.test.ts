@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { customCells, parseCustomColumns } from '../../../cli/output/custom-columns.ts';
-import { UsageError } from '../../../cli/output/failure.ts';
 import { evaluate, renderTemplate } from '../../../cli/output/jsonpath.ts';
 import { parsePath } from '../../../cli/output/jsonpath-parser.ts';
+import { UsageError } from '../../../lib/usage-error.ts';
 
 const list = {
   kind: 'List',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { UsageError } from '../../../cli/output/failure.ts';
+import { UsageError } from '../../../lib/usage-error.ts';
 import { parseWaitCondition, parseWaitConditions } from '../../../operations/objects/wait-condition.ts';
 
 const job = {
