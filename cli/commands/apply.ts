@@ -11,13 +11,6 @@ import {
   applyTogether,
 } from '../../operations/apply/apply-objects.ts';
 import { untilServed } from '../../operations/apply/defined-kinds.ts';
-import {
-  dryRunSuffix,
-  parseDryRun,
-  type WriteOptions,
-  writeParameters,
-} from '../../operations/apply/dry-run.ts';
-import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import { reportedInWaves } from '../../operations/apply/waves.ts';
@@ -25,6 +18,8 @@ import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followJob } from '../jobs/follow-job.ts';
+import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
+import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { eachReported, severalReported, type Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 

@@ -3,9 +3,9 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { schemaReader } from '../../operations/objects/documented-schema.ts';
+import type { OpenApiSchema, SchemaReader } from '../../operations/objects/openapi-schema.ts';
 import type { CommandFunction } from '../command.ts';
 import { explainField } from '../output/explanation.ts';
-import type { OpenApiSchema, SchemaReader } from '../output/openapi-schema.ts';
 
 export interface ExplainOptions {
   recursive?: boolean;

@@ -3,8 +3,8 @@
 import { clusterNameWords, defaultClusterName } from '../../cluster/local/local-cluster-name.ts';
 import type { DownOptions, UpOptions } from '../../cluster/options.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { readManifests } from '../../operations/apply/manifest-files.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { readManifests } from '../manifests/manifest-files.ts';
 
 export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _args, options) => {
   const { filename = [], name = defaultClusterName } = options;

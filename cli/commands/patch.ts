@@ -6,16 +6,11 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import {
-  dryRunSuffix,
-  parseDryRun,
-  type WriteOptions,
-  writeParameters,
-} from '../../operations/apply/dry-run.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { isUnchanged } from '../../operations/objects/unchanged.ts';
 import type { CommandFunction } from '../command.ts';
+import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { eachReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { differingLists } from './patch-default.ts';

@@ -5,9 +5,9 @@
  */
 
 import { UsageError } from '../../lib/usage-error.ts';
-import { type FileOptions, readManifests } from '../../operations/apply/manifest-files.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import type { CommandFunction } from '../command.ts';
+import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { movesWanted, type RebalanceFlags } from '../nodes/rebalance.ts';
 
 export interface PlanOptions extends FileOptions, RebalanceFlags {

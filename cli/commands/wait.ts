@@ -5,10 +5,10 @@ import { type Located, selectedObjects } from '../../operations/objects/object-s
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
-import { parseWaitConditions, type WaitCondition } from '../../operations/objects/wait-condition.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
+import { parseWaitConditions, type WaitCondition } from './wait-condition.ts';
 
 export interface WaitCommandOptions {
   for?: string[];

@@ -1,6 +1,6 @@
 /** Any object as an outline: its metadata, and spec and status field by field. For kinds without a describer of their own. */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
-import { secretSizes } from '../output/secret-sizes.ts';
+import { secretSizes } from '../../operations/objects/secret-sizes.ts';
 import { type Entry, line, moment, optionalSection, pairs } from './outline.ts';
 
 /** What every description begins with. */

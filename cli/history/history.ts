@@ -10,19 +10,19 @@ import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
-import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
-import { shownName } from '../../operations/objects/resource-names.ts';
-import type { CommandFunction } from '../command.ts';
+import { objectAt, versionsOf } from '../../operations/history/object-history.ts';
+import type { Edit, Version } from '../../operations/history/recorded-versions.ts';
 import {
   awaitsSettings,
   differInSettingsAlone,
   type SettingsBack,
   settingsBack,
-} from '../jobs/job-settings.ts';
+} from '../../operations/jobs/job-settings.ts';
+import { changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
+import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes } from '../output/failure.ts';
-import { objectAt, versionsOf } from './object-history.ts';
-import type { Edit, Version } from './recorded-versions.ts';
 
 const changesShown = 3;
 

@@ -5,15 +5,15 @@ import { clockText, dayText } from '../../lib/terminal/local-time.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { journalOf } from '../../operations/history/journal.ts';
+import { versionsOf } from '../../operations/history/object-history.ts';
+import type { Version } from '../../operations/history/recorded-versions.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { authorOf, changeText } from './history.ts';
-import { journalOf } from './journal.ts';
 import { parseMoment } from './moment.ts';
-import { versionsOf } from './object-history.ts';
-import type { Version } from './recorded-versions.ts';
 
 export interface TimelineOptions {
   from: string;

@@ -12,9 +12,9 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { journalOf } from '../../operations/history/journal.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { journalOf } from './journal.ts';
 import { parseMoment } from './moment.ts';
 
 export interface UsageOptions {

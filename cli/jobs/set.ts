@@ -5,12 +5,6 @@
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import {
-  dryRunSuffix,
-  parseDryRun,
-  type WriteOptions,
-  writeParameters,
-} from '../../operations/apply/dry-run.ts';
 import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
 import {
   type Located,
@@ -20,6 +14,7 @@ import {
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 

@@ -14,11 +14,11 @@ import type { DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { sleep } from '../../lib/clock.ts';
 import { parseDuration, parseTimeout } from '../../lib/terminal/age.ts';
+import { standInTrouble } from '../../operations/nodes/stand-ins.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { cordon, nodeNames } from './cordon.ts';
-import { standInTrouble } from './stand-ins.ts';
 
 export interface DrainOptions {
   deadline?: string;

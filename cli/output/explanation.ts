@@ -1,6 +1,6 @@
 /** The text of `explain`: kind, field, description and the fields below, in kubectl's layout. */
 import type { ApiResource } from '../../operations/objects/discovery.ts';
-import type { OpenApiSchema, SchemaField, SchemaReader } from './openapi-schema.ts';
+import type { OpenApiSchema, SchemaField, SchemaReader } from '../../operations/objects/openapi-schema.ts';
 
 const width = 80;
 /** A schema that holds itself would go on for ever. */

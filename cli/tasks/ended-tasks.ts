@@ -1,7 +1,7 @@
 /** Tasks that are gone, as the cluster's journal tells of them: enough to ask their node for what they wrote. */
 import { names } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';
-import { journalOf } from '../history/journal.ts';
+import { journalOf } from '../../operations/history/journal.ts';
 import type { Session } from '../session.ts';
 
 /** Of one job, or of one name, in the order in which they ended. `present` are left out. */

@@ -1,8 +1,8 @@
 /** What happened in the last day, as data for the dashboard. */
 import { type Happening, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
-import { journalOf } from '../../cli/history/journal.ts';
 import { changesOf, selectionOf, wordsOf } from '../../cli/history/timeline.ts';
 import type { Session } from '../../cli/session.ts';
+import { journalOf } from '../../operations/history/journal.ts';
 
 const mostHappenings = 1000;
 

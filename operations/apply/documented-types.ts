@@ -1,10 +1,10 @@
 /** The types of a kind's fields: from the server's documentation, or from a definition among the manifests. */
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { type OpenApiSchema, SchemaReader } from '../../cli/output/openapi-schema.ts';
 import type { Client } from '../../client/client.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { schemaReader } from '../objects/documented-schema.ts';
+import { type OpenApiSchema, SchemaReader } from '../objects/openapi-schema.ts';
 import type { Manifest } from './manifest.ts';
 import type { FieldType } from './meant-texts.ts';
 

@@ -3,8 +3,8 @@
  * or nothing any more, leaves them alone. Another number is a wish, and so is none at all, which turns the autoscaler off.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { autoscalersOf } from '../../cli/jobs/autoscalers.ts';
 import type { Client } from '../../client/client.ts';
+import { autoscalersOf } from '../jobs/autoscalers.ts';
 import { isMap, type Json } from './canonical-json.ts';
 import type { WantedObject } from './manifest-objects.ts';
 import { lastAppliedOf } from './three-way-merge.ts';

@@ -1,8 +1,8 @@
 /** What the server documents of a kind: its OpenAPI v3 schema. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { SchemaReader } from '../../cli/output/openapi-schema.ts';
 import type { Client } from '../../client/client.ts';
 import type { ApiResource } from './discovery.ts';
+import { SchemaReader } from './openapi-schema.ts';
 
 /** The schemas of the resource's API version. Throws ApiError NotFound. */
 export async function schemaReader(

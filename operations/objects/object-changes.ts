@@ -1,10 +1,10 @@
 /** What people changed between two versions of an object, field by field. Pure. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { withSettingsApart } from '../../cli/jobs/job-settings.ts';
-import { secretSizes } from '../../cli/output/secret-sizes.ts';
 import { canonicalJson, isMap, type Json } from '../apply/canonical-json.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
+import { withSettingsApart } from '../jobs/job-settings.ts';
+import { secretSizes } from './secret-sizes.ts';
 
 export interface Change {
   path: string;

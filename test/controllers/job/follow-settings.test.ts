@@ -12,8 +12,8 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { pinsOf, settingsAnnotation } from '../../../api/kinds/tasks/task-settings.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
-import { settingsBack } from '../../../cli/jobs/job-settings.ts';
 import { followSettings, RecentSettings } from '../../../controllers/job/follow-settings.ts';
+import { settingsBack } from '../../../operations/jobs/job-settings.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 

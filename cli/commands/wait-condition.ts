@@ -1,9 +1,9 @@
 /** `wait --for=…`: what is waited for, and whether an object satisfies it. Pure. */
 import type { Condition } from '../../api/meta/conditions.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { evaluate, valueText } from '../../cli/output/jsonpath.ts';
-import { parsePath } from '../../cli/output/jsonpath-parser.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { evaluate, valueText } from '../output/jsonpath.ts';
+import { parsePath } from '../output/jsonpath-parser.ts';
 
 export interface WaitCondition {
   /** For messages: `condition Ready`. */

@@ -1,5 +1,5 @@
 /** What people are told of a Secret's data: how much there is, never what. */
-import { isMap } from '../../operations/apply/canonical-json.ts';
+import { isMap } from '../apply/canonical-json.ts';
 
 /** `data` as it is stored, base64 by key, or one value of it: each value as its size. */
 export function secretSizes(data: unknown): unknown {

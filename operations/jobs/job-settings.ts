@@ -6,7 +6,7 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import { clockText, dayText } from '../../lib/terminal/local-time.ts';
-import { canonicalJson } from '../../operations/apply/canonical-json.ts';
+import { canonicalJson } from '../apply/canonical-json.ts';
 
 /** In local time: `2026-12-24 14:02:05`; `14:02` if that is on the day of `nowMs`. */
 export function momentText(time: string, nowMs?: number): string {

@@ -5,7 +5,7 @@
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import type { Located } from '../../operations/objects/object-source.ts';
+import type { Located } from '../objects/object-source.ts';
 import { recordedVersions, type Version } from './recorded-versions.ts';
 
 /**

@@ -2,9 +2,9 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { CommandContext } from '../../cli/command.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import type { Manifest } from './manifest.ts';
+import type { Manifest } from '../../operations/apply/manifest.ts';
+import type { CommandContext } from '../command.ts';
 
 export interface FileOptions {
   filename?: string[];
@@ -18,7 +18,7 @@ export async function readManifests(
 ): Promise<Manifest[]> {
   if (sources.length === 0)
     throw new UsageError('say what to read: -f FILE, -f DIRECTORY or -f - (standard input)');
-  const { parseManifests } = await import('./manifest.ts');
+  const { parseManifests } = await import('../../operations/apply/manifest.ts');
   const manifests: Manifest[] = [];
   for (const source of sources) {
     if (source === '-') manifests.push(...parseManifests(await context.stdin(), 'stdin'));

@@ -3,7 +3,7 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
-import type { Located } from '../../operations/objects/object-source.ts';
+import type { Located } from '../objects/object-source.ts';
 
 /** A change, as it is on record. */
 export interface Edit {

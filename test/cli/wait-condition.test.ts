@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { UsageError } from '../../../lib/usage-error.ts';
-import { parseWaitCondition, parseWaitConditions } from '../../../operations/objects/wait-condition.ts';
+import { parseWaitCondition, parseWaitConditions } from '../../cli/commands/wait-condition.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 
 const job = {
   apiVersion: 'gantry.dev/v1',

@@ -1,5 +1,5 @@
 /** Reads the schemas of an OpenAPI v3 document: references followed, descriptions and types found. */
-import type { ApiResource } from '../../operations/objects/discovery.ts';
+import type { ApiResource } from './discovery.ts';
 
 export interface OpenApiSchema {
   type?: string;
