@@ -14,7 +14,7 @@ export const schedulingRows: readonly CommandRow[] = [
   gantry why hpa/shop                      why its workload has so many tasks; job/web, of one with a scale
   gantry why reservation/night             whether its room is kept; nodepool/big: why it has so many machines
   gantry why connection web db 5432        whether network policies let web connect to db, and which rule decides`,
-    load: async () => (await import('./commands/why.ts')).why,
+    load: async () => (await import('./why/why.ts')).why,
   },
   {
     name: 'plan',
@@ -34,7 +34,7 @@ export const schedulingRows: readonly CommandRow[] = [
   gantry plan drain node/n2                          if a node were drained
   gantry plan lose topology.kubernetes.io/zone=a     if nodes were lost
   gantry plan rebalance --for pack                   which moves would gain something, and what`,
-    load: async () => (await import('./commands/plan.ts')).plan,
+    load: async () => (await import('./plan/plan.ts')).plan,
   },
   {
     name: 'sim',
@@ -83,6 +83,6 @@ export const schedulingRows: readonly CommandRow[] = [
 Columns of nodes:  name,cpu,memory, and if you like pods, label:KEY, other resources
 Columns of tasks:  arrival,cpu,memory, and if you like name, duration, count, priority, job, other resources
 Times are in seconds, amounts as in manifests (500m, 2Gi).`,
-    load: async () => (await import('./commands/sim.ts')).sim,
+    load: async () => (await import('./simulate/sim.ts')).sim,
   },
 ];

@@ -35,7 +35,7 @@ export { simPolicies } from '../operations/simulate/policies.ts';
 export { replayRecording } from '../operations/simulate/replay.ts';
 export { sim } from '../operations/simulate/simulate.ts';
 export { whyQueued } from '../operations/why/queue-why.ts';
-export { why } from '../operations/why/what-if.ts';
+export { why } from '../operations/why/task-why.ts';
 export { objectiveNames } from '../scheduler/rebalance/rebalance.ts';
 export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';

@@ -4,7 +4,7 @@ import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
-import { scaleLines } from '../jobs/scale-reason.ts';
+import { scaleLines } from '../../operations/jobs/scale-reason.ts';
 import { byName } from '../tasks/task-arrivals.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';

@@ -67,6 +67,6 @@ export const nodeRows: readonly CommandRow[] = [
       profile,
     ],
     examples: '  gantry rebalance --dry-run\n  gantry rebalance --moves 20 --for pack',
-    load: async () => (await import('./rebalance.ts')).rebalance,
+    load: async () => (await import('../plan/rebalance.ts')).rebalance,
   },
 ];

@@ -8,11 +8,11 @@ import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { taskNamed } from '../../operations/objects/task-name.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { openExec, readOutput, sendInput } from './task-exec.ts';
-import { taskNamed } from './task-name.ts';
 
 export interface CopyOptions {
   container?: string;

@@ -1,10 +1,10 @@
 /** `gantry exec`: runs a command in a container of a running task, and ends with its exit code. */
 
 import { UsageError } from '../../lib/usage-error.ts';
+import { taskNamed } from '../../operations/objects/task-name.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';
 import { handOver, openExec, readOutput, sendInput } from './task-exec.ts';
-import { taskNamed } from './task-name.ts';
 
 export interface ExecOptions {
   container?: string;

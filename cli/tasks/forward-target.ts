@@ -2,8 +2,8 @@
 import { Service, Task } from '../../api/kinds/resources.ts';
 import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { taskNamed } from '../../operations/objects/task-name.ts';
 import type { Session } from '../session.ts';
-import { taskNamed } from './task-name.ts';
 
 export interface ForwardTarget {
   task: string;

@@ -31,7 +31,7 @@ import type { About, Viewer } from '../../cluster/options.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Output as CommandOutput } from '../../lib/terminal/output.ts';
 import { whyQueued } from '../../operations/why/queue-why.ts';
-import { why } from '../../operations/why/what-if.ts';
+import { why } from '../../operations/why/task-why.ts';
 import { type Door, keyOf } from './door.ts';
 import { mostActionBytes, readAction } from './read-action.ts';
 import { SharedAnswers } from './shared-answers.ts';

@@ -10,6 +10,7 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
+import { plannedAsData, planTable, troubles } from '../../cli/plan/planned-tasks.ts';
 import type { Client } from '../../client/client.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
@@ -18,7 +19,6 @@ import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { ifReadable, type LiveCell, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
 import { exitCodePending } from './manifest-plan.ts';
-import { plannedAsData, planTable, troubles } from './plan-view.ts';
 
 export interface LossOptions extends ProfileFlags {
   client: Client;

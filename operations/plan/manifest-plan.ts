@@ -33,6 +33,7 @@ import {
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import { plannedAsData, planTable, troubles } from '../../cli/plan/planned-tasks.ts';
 import type { Client } from '../../client/client.ts';
 import { jobNameAt } from '../../controllers/cron-job/decide.ts';
 import { jobNameOf } from '../../controllers/workflow/decide.ts';
@@ -50,7 +51,6 @@ import {
   waitingTasks,
 } from '../live-cell.ts';
 import { DryRuns } from './dry-runs.ts';
-import { plannedAsData, planTable, troubles } from './plan-view.ts';
 import { claimsToCome } from './planned-claims.ts';
 import {
   afterQueues,

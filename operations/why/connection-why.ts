@@ -13,9 +13,9 @@ import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.t
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { CommandContext } from '../../cli/command.ts';
 import type { Session } from '../../cli/session.ts';
-import { taskNamed } from '../../cli/tasks/task-name.ts';
 import { canonicalAddress, familyOf } from '../../lib/ip-address.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { taskNamed } from '../objects/task-name.ts';
 
 interface Port {
   protocol: Protocol;

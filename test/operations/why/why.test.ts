@@ -5,7 +5,7 @@ import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { Output } from '../../../lib/terminal/output.ts';
 import { whyQueued } from '../../../operations/why/queue-why.ts';
-import { why } from '../../../operations/why/what-if.ts';
+import { why } from '../../../operations/why/task-why.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';

@@ -16,10 +16,10 @@ import {
 import { isServing, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
+import type { Session } from '../../cli/session.ts';
+import { byName } from '../../cli/tasks/task-arrivals.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { checkName } from '../../operations/objects/target.ts';
-import type { Session } from '../session.ts';
-import { byName } from './task-arrivals.ts';
+import { checkName } from './target.ts';
 
 /** A Pod is a task in another form: people who come from kubectl write `pod/web-0-0`. */
 export function isTaskKind(kind: string): boolean {

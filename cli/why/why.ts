@@ -5,14 +5,14 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { autoscalerLines, autoscalersOf } from '../../operations/jobs/autoscalers.ts';
+import { scaleLines } from '../../operations/jobs/scale-reason.ts';
+import { isTaskKind, taskNamed } from '../../operations/objects/task-name.ts';
 import { whyConnection } from '../../operations/why/connection-why.ts';
 import { whyPool } from '../../operations/why/pool-why.ts';
 import { whyReservation } from '../../operations/why/reservation-why.ts';
 import type { CommandFunction } from '../command.ts';
 import { sizeText } from '../describe/job-size.ts';
-import { scaleLines } from '../jobs/scale-reason.ts';
 import type { Session } from '../session.ts';
-import { isTaskKind, taskNamed } from '../tasks/task-name.ts';
 
 export interface WhyOptions {
   output?: string;

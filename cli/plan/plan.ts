@@ -8,7 +8,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import type { CommandFunction } from '../command.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
-import { movesWanted, type RebalanceFlags } from '../nodes/rebalance.ts';
+import { movesWanted, type RebalanceFlags } from './rebalance.ts';
 
 export interface PlanOptions extends FileOptions, RebalanceFlags {
   output?: string;
