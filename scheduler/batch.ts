@@ -1,4 +1,4 @@
-/** What was decided on the tasks that the queue handed out together. */
+/** The results of scheduling one batch of tasks from the queue. */
 import type { Explanation } from './core/explain.ts';
 import type { Preemption } from './core/preemption-index.ts';
 import type { QueuedTask } from './queue.ts';
@@ -6,11 +6,11 @@ import type { QueuedTask } from './queue.ts';
 export interface Placed {
   queued: QueuedTask;
   node: string;
-  /** On what others reserve there and do not use. */
+  /** Whether the task runs on reclaimed resources, which other tasks on the node request but do not use. */
   lent?: boolean;
-  /** Job of the gang that it is bound with, all or nothing. */
+  /** The job of the task's gang. All members of a gang are bound together or not at all. */
   gang?: string;
-  /** Of the node, as it was decided; the members of a gang have none. */
+  /** The node's score at the time of the decision. Unset for gang members. */
   score?: number;
   scores?: readonly { plugin: string; score: number }[];
 }
@@ -20,15 +20,18 @@ export interface Refused {
   explanation: Explanation;
 }
 
-/** Room is kept for the task; whoever acts on the batch tells the victims to end. */
+/** A preemption for which capacity is already held. The consumer of the batch must evict the victims. */
 export interface Displacement {
   queued: QueuedTask;
   preemption: Preemption;
-  /** Job of the gang that room is made for, all or nothing. */
+  /** The job of the gang that the preemption is for. It applies to all members or to none. */
   gang?: string;
 }
 
-/** A plugin threw: the task is tried again after its backoff, the others are not touched by it. */
+/**
+ * A scheduling attempt in which a plugin threw. The task is retried after its backoff, and other tasks are
+ * unaffected.
+ */
 export interface FailedDecision {
   queued: QueuedTask;
   error: unknown;
@@ -36,7 +39,7 @@ export interface FailedDecision {
 
 export interface Batch {
   placed: Placed[];
-  /** Those that displace others are among them. */
+  /** The tasks that were not placed, including tasks that are preempting others. */
   refused: Refused[];
   displacements: Displacement[];
   failed: FailedDecision[];

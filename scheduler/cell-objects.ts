@@ -1,4 +1,7 @@
-/** What there is in a cell beside tasks, and what the cluster state makes of it: of a live cluster, of a plan, of a trace. */
+/**
+ * Applies objects other than tasks (nodes, volumes, jobs and so on) to the scheduler's cluster state. Used
+ * for live clusters, plans and traces.
+ */
 import { deadlineOf, disruptionBudget } from '../api/kinds/jobs/job-state.ts';
 import {
   Job,
@@ -26,7 +29,10 @@ function observed<T extends KubeObject>(resource: Resource<T>, observe: Observer
   return { resource, observe: observe as Observer<never> as Observer<KubeObject> };
 }
 
-/** A copy is filled in this order: volumes made for claims are found where they are. */
+/**
+ * The kinds that the scheduler tracks, in the order in which a copy of the state is populated, so that a
+ * provisioned volume finds its claim and node.
+ */
 export const observedKinds: readonly ObservedKind[] = [
   observed(Namespace, (state, { metadata }) => state.setNamespace(metadata.name, metadata.labels ?? {})),
   observed(Node, (state, node, isGone) =>
@@ -49,7 +55,7 @@ export const observedKinds: readonly ObservedKind[] = [
 
 const observers = new Map(observedKinds.map(({ resource, observe }) => [resource.kind, observe]));
 
-/** Takes over what the API server has of an object, or that it is gone. */
+/** Applies an object from the API server, or its deletion, to the cluster state. */
 export function observe(state: ClusterState, object: KubeObject, isGone = false): void {
   observers.get(object.kind)?.(state, object, isGone);
 }
@@ -62,17 +68,20 @@ export interface CellClaims {
 
 export interface CellObjects {
   nodes: readonly Node[];
-  /** Tasks may be selected by the labels of theirs. */
+  /** Needed because affinity terms can select tasks by the labels of their namespace. */
   namespaces?: readonly Namespace[];
-  /** For their disruption budgets. */
+  /** Needed for the jobs' disruption budgets. */
   jobs?: readonly Job[];
   podBudgets?: readonly PodDisruptionBudget[];
-  /** For those that displace nobody. */
+  /** Needed to identify the priority classes that never preempt. */
   priorityClasses?: readonly PriorityClass[];
   claims?: CellClaims;
 }
 
-/** In an order in which they can be set; before the first task. */
+/**
+ * Returns the objects in an order in which they can be applied to the cluster state. Apply them before any
+ * task.
+ */
 export function objectsOf({
   nodes,
   namespaces = [],

@@ -1,4 +1,7 @@
-/** What would be if some tasks left their node: tried out on the cluster state, which is as it was afterwards. */
+/**
+ * Simulates removing some tasks from a node. The simulation runs on the cluster state and is rolled back
+ * afterwards.
+ */
 import type { ClusterState } from './cluster-state.ts';
 import { type SchedulingTask, schedulingTask } from './core/cell/scheduling-task.ts';
 import type { Decision } from './core/schedule.ts';
@@ -6,18 +9,21 @@ import { type PlacedTask, unbound } from './placed-task.ts';
 
 export interface MovingTools {
   state: ClusterState;
-  /** The production decision on one task; nobody asks here why no node would do. */
+  /** Runs the real scheduling algorithm for one task. Callers here need no explanation if no node fits. */
   schedule(task: SchedulingTask): Decision | undefined;
 }
 
 interface Trial {
   slot: number;
   leaving: readonly PlacedTask[];
-  /** Those of them that must have a place on another node. */
+  /** The subset of `leaving` that must fit on another node. */
   moving?: readonly PlacedTask[];
 }
 
-/** Whether the task gets the node then, and everybody who moves another. */
+/**
+ * Reports whether the task is scheduled to the node once the `leaving` tasks are removed, and every `moving`
+ * task fits on another node.
+ */
 export function fitsWithout(
   { state, schedule }: MovingTools,
   task: SchedulingTask,

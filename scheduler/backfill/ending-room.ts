@@ -1,8 +1,9 @@
 /**
- * Room for a task that has waited long, on the node whose tasks end soonest by their deadlines: it is kept, so that what comes
- * later does not take what becomes free. Until then it is lent to those who surely end before (backfill, as EASY and Slurm do).
+ * Holds capacity for a task that has waited a long time, on the node whose tasks reach their deadlines first,
+ * so that newer tasks cannot take the resources as they become free. In the meantime, tasks that are certain
+ * to finish earlier may use the held capacity (backfill, as in EASY and Slurm).
  *
- * Invariant: the state is as it was afterwards.
+ * Invariant: the search leaves the cluster state unchanged.
  */
 import type { MovingTools } from '../cell-trial.ts';
 import { fitsWithout } from '../cell-trial.ts';
@@ -12,11 +13,14 @@ import type { Preemption } from '../core/preemption-index.ts';
 import type { Decision } from '../core/schedule.ts';
 import type { PlacedTask } from '../placed-task.ts';
 
-/** Nodes that are tried out, the soonest first. */
+/** The maximum number of nodes to simulate, in order of when their capacity becomes free. */
 const maxTries = 16;
-/** Rooms kept at once, for tasks that are in no gang: a queue of large tasks must not close the cell to all others. */
+/**
+ * The maximum number of simultaneous capacity holds for tasks outside gangs, so that a backlog of large tasks
+ * cannot block the whole cluster.
+ */
 const maxRooms = 16;
-/** From a decision to the task's start, from when its deadline counts. */
+/** The assumed delay between a scheduling decision and the task's start, from which its deadline counts. */
 const startMs = 30_000;
 
 export interface Candidate {
@@ -25,7 +29,11 @@ export interface Candidate {
   endsByMs: number;
 }
 
-/** Undefined: no tasks with deadlines leave enough, or the task will have its turn without that. */
+/**
+ * Picks a node on which to hold capacity until running tasks reach their deadlines. Returns undefined if
+ * tasks with deadlines would not free enough, or if no newer task has overtaken this task, so that it needs
+ * no hold.
+ */
 export function roomByEnds(tools: MovingTools, task: SchedulingTask): Preemption | undefined {
   const { rooms, snapshot } = tools.state;
   if (rooms.nowMs === undefined || !rooms.isOvertaken(task)) return undefined;
@@ -36,7 +44,10 @@ export function roomByEnds(tools: MovingTools, task: SchedulingTask): Preemption
   return { node: snapshot.names[slot] ?? '', slot, victims: [], overridesBudgets: false, endsByMs };
 }
 
-/** The node that has room for the task first, if nobody else takes what becomes free there. */
+/**
+ * Returns the node on which the task would fit soonest, assuming that no other task takes the resources that
+ * become free.
+ */
 export function soonestEnds(tools: MovingTools, task: SchedulingTask): Candidate | undefined {
   const { state } = tools;
   const { snapshot } = state;
@@ -52,7 +63,10 @@ export function soonestEnds(tools: MovingTools, task: SchedulingTask): Candidate
     .find(({ slot, leaving }) => fitsWithout(tools, task, { slot, leaving }));
 }
 
-/** When enough of the node's tasks have ended; undefined: never, as far as is known. */
+/**
+ * Computes when enough of the node's tasks will have reached their deadlines for the task to fit. Returns
+ * undefined if the known deadlines never free enough.
+ */
 function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): Candidate | undefined {
   const { residents, snapshot } = state;
   const missing = Object.entries(task.requests).map(([resource, amount]) => ({
@@ -74,7 +88,9 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
   return undefined;
 }
 
-/** A place in kept room for a task that ends before the room is wanted. */
+/**
+ * Places a task on capacity held for another task, provided that it finishes before the capacity is needed.
+ */
 export function backfill({ state, schedule }: MovingTools, task: SchedulingTask): Decision | undefined {
   const { nowMs } = state.rooms;
   if (nowMs === undefined) return undefined;

@@ -1,9 +1,9 @@
 /**
- * Room for a gang that fits nowhere: as many members as it needs get a node that is free or can be made free, each
- * counting for the next. One that must stay within one domain of its `topologyKey` gets the domain that costs
- * least to clear.
+ * Frees capacity for a gang that does not fit. Each required member gets a node that is free or can be freed
+ * by preemption, taking the earlier members' placements into account. A gang that must stay within one domain
+ * of its `topologyKey` gets the domain that is cheapest to clear.
  *
- * Invariant: afterwards either room is kept for `needed` members, or the cluster state is as it was.
+ * Invariant: afterwards, either capacity is held for `needed` members or the cluster state is unchanged.
  */
 
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
@@ -12,7 +12,10 @@ import { type Candidate, candidateOf, compareCandidates } from '../core/preempti
 import type { Preemption } from '../core/preemption-index.ts';
 import type { GangPlaces, GangTools, WaitingGang } from '../gang-placement.ts';
 
-/** Domains whose costs are compared; beyond these a large cell would take too long. */
+/**
+ * The maximum number of topology domains whose preemption costs are compared. More would take too long in a
+ * large cluster.
+ */
 const maxOffers = 16;
 
 interface Offer {
@@ -20,7 +23,7 @@ interface Offer {
   cost: Candidate;
 }
 
-/** Undefined when no room can be made for so many. */
+/** Holds capacity for the required number of gang members. Returns undefined if not enough can be freed. */
 export function makeRoomForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
   const [first] = gang.members;
   if (first?.gang?.topologyKey === undefined) return roomWithin(tools, gang, undefined);
@@ -57,7 +60,7 @@ function roomWithin(
   return places;
 }
 
-/** Keeps room for the members one after the other; undefined at the first that gets none. */
+/** Holds capacity for each member in turn. Returns undefined as soon as a member cannot be placed. */
 function placesWithin(
   { schedule, preempt, keepRoom }: GangTools,
   { members, needed }: WaitingGang,

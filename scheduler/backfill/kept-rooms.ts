@@ -1,41 +1,47 @@
 /**
- * Rooms that are kept on nodes for tasks, while those in their way end. Part of the cluster state, which charges them to their
- * nodes: here is what has become of them.
+ * Tracks capacity that is held on a node for a pending task while the tasks that block it terminate. The
+ * cluster state owns this registry and charges each hold to its node; this module reports whether a hold is
+ * ready or still waiting.
  */
 import type { NodeTable } from '../core/cell/node-table.ts';
 import type { Resident, Residents } from '../core/cell/residents.ts';
 import type { Footprint, SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { PlacedTask } from '../placed-task.ts';
 
-/** Kept on a node for a task, while those that are in its way end. */
+/** Capacity held on a node for a pending task while the tasks that block it terminate. */
 export interface KeptRoom {
   node: string;
   task: SchedulingTask;
-  /** The uids of those it waits for. */
+  /** The UIDs of the tasks that must terminate first. */
   awaited: readonly string[];
-  /** When enough of those there have ended by themselves, in milliseconds since the epoch. */
+  /**
+   * The time by which enough tasks on the node will have reached their deadlines, in milliseconds since the
+   * epoch.
+   */
   endsByMs?: number;
 }
 
 interface Surroundings {
   table: NodeTable;
   residents: Residents;
-  /** By uid. */
+  /** The placed tasks, by UID. */
   placed: ReadonlyMap<string, PlacedTask>;
 }
 
 export class KeptRooms {
-  /** The time, in milliseconds since the epoch; undefined where nobody tells it. */
+  /** The current time in milliseconds since the epoch. Undefined if the caller supplies no time. */
   nowMs: number | undefined;
-  /** By job: when all its tasks are ended, if they run so long, in milliseconds since the epoch. */
+  /**
+   * The deadline of each job, at which its remaining tasks are terminated, in milliseconds since the epoch.
+   */
   readonly jobEnds = new Map<string, number>();
   readonly #table: NodeTable;
   readonly #residents: Residents;
   readonly #placed: ReadonlyMap<string, PlacedTask>;
-  /** By uid of the task it is kept for. */
+  /** The holds, by the UID of the task that the capacity is held for. */
   readonly #rooms = new Map<string, KeptRoom>();
 
-  /** By priority: when the newest of the tasks that were placed was made. */
+  /** The creation timestamp of the newest task placed so far, for each priority. */
   readonly #newestPlaced = new Map<number, string>();
 
   constructor({ table, residents, placed }: Surroundings) {
@@ -56,13 +62,19 @@ export class KeptRooms {
     this.#rooms.delete(uid);
   }
 
-  /** Rooms count as taken, so one that is ready leaves nothing below zero; those for lesser tasks make way. */
+  /**
+   * Reports whether the task can use its held capacity now. A hold counts as allocated, so it is ready when
+   * no free amount on the node is negative, ignoring holds for lower-priority tasks.
+   */
   isReady(uid: string): boolean {
     const room = this.#rooms.get(uid);
     return room !== undefined && this.#isLeft(room, this.lesserThan(uid));
   }
 
-  /** The rooms on its node that have to make way for it, those of the least important tasks first. */
+  /**
+   * Returns the lower-priority holds on the same node that must be released for this task to fit, lowest
+   * priority first.
+   */
   lesserThan(uid: string): readonly Resident[] {
     const room = this.#rooms.get(uid);
     if (!room) return [];
@@ -77,7 +89,10 @@ export class KeptRooms {
       .sort((left, right) => left.priority - right.priority);
   }
 
-  /** Whether the node has what the room takes, or would take if it were kept, if these left. */
+  /**
+   * Reports whether the node would have enough resources for the hold (existing or proposed) once the
+   * `leaving` tasks are removed.
+   */
   #isLeft({ node, task }: KeptRoom, leaving: readonly Resident[]): boolean {
     const slot = this.#table.slotOf(node);
     if (slot === undefined) return false;
@@ -89,7 +104,10 @@ export class KeptRooms {
     });
   }
 
-  /** Somebody the room waits for is still on the way out, and will leave enough. */
+  /**
+   * Reports whether the hold is still waiting for tasks to terminate, and whether they will free enough
+   * resources.
+   */
   isAwaiting(room: KeptRoom): boolean {
     const leaving = room.endsByMs === undefined ? this.#toldToEnd(room) : this.#endingBy(room);
     return leaving.length > 0 && this.#isLeft(room, [...leaving, ...this.#lesserBeside(room)]);
@@ -108,7 +126,10 @@ export class KeptRooms {
       .filter((placed) => placed.ending || this.endOf(placed) <= endsByMs);
   }
 
-  /** When the task ends at the latest, in milliseconds since the epoch; infinite when nobody knows. */
+  /**
+   * Returns the latest time at which the task terminates, in milliseconds since the epoch, or infinity if it
+   * has no deadline.
+   */
   endOf({ startedMs, assumed, footprint }: PlacedTask): number {
     return this.endIfStarted(footprint, assumed ? (this.nowMs ?? 0) : startedMs);
   }
@@ -117,24 +138,30 @@ export class KeptRooms {
     return Math.min(startedMs + lastsMs, this.jobEnds.get(job) ?? Number.POSITIVE_INFINITY);
   }
 
-  /** A task was placed that was next: those that were there before it and still wait are overtaken. */
+  /**
+   * Records that a task was placed from the queue. Older tasks that are still pending then count as
+   * overtaken.
+   */
   notePlaced({ priority, created }: SchedulingTask): void {
     if (created > (this.#newestPlaced.get(priority) ?? '')) this.#newestPlaced.set(priority, created);
   }
 
-  /** Whether a later task, no more important, got a place: then waiting for its turn has no end by itself. */
+  /**
+   * Reports whether a newer task of equal or lower priority has been placed. If so, this task could starve
+   * unless capacity is held for it.
+   */
   isOvertaken({ priority, created }: SchedulingTask): boolean {
     for (const [other, newest] of this.#newestPlaced) if (other <= priority && newest > created) return true;
     return false;
   }
 
-  /** Those that wait for tasks to end by themselves. */
+  /** Returns the holds that wait for running tasks to reach their deadlines. */
   byEnds(): readonly KeptRoom[] {
     if (this.#rooms.size === 0) return [];
     return [...this.#rooms.values()].filter(({ endsByMs }) => endsByMs !== undefined);
   }
 
-  /** Whom rooms are kept for there. */
+  /** Returns the capacity holds on the node in `slot`. */
   keepersOn(slot = -1): Resident[] {
     if (this.#rooms.size === 0) return [];
     return this.#residents.on(slot).filter(({ isReservation }) => isReservation);

@@ -1,9 +1,10 @@
 /**
- * Room for a task that has waited long, made by moves: services never end, so that a node with nearly enough room would stay
- * nearly enough for ever. Looks for a node where those in the way run as well elsewhere, by trying it out on the cluster state:
- * the task has its room there, and everybody who leaves a place on another node. Who is of a lower band is displaced.
+ * Frees capacity for a task that has waited a long time by moving other tasks. Services never finish, so a
+ * node that is slightly too full would otherwise stay that way. The search simulates on the cluster state to
+ * find a node where the pending task fits and every moved task fits on another node. Tasks in a lower
+ * priority band are preempted instead of moved.
  *
- * Invariants: the state is as it was afterwards; no move goes against a disruption budget.
+ * Invariants: the search leaves the cluster state unchanged, and no move violates a disruption budget.
  */
 import { bandOf, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
@@ -18,16 +19,19 @@ import type { QueuedTask, SchedulingQueue } from '../queue.ts';
 import { isLeftAlone } from '../rebalance/movable.ts';
 import { roomByEnds } from './ending-room.ts';
 
-/** After a search in vain, the next for such tasks. */
+/** How long to wait after a failed search before searching again for the same class of tasks. */
 const restMs = 60_000;
 
-/** Searches look at all nodes: only those who have waited long are worth it, and of those that are alike one at a time. */
+/**
+ * Rate-limits the search for tasks to move, which scans every node. Only tasks that have waited a long time
+ * qualify, and equivalent tasks share one cooldown after a failure.
+ */
 export class MovingRoom {
-  /** Looks at the whole cell so far. */
+  /** The number of cluster-wide searches so far. */
   searches = 0;
   readonly #tools: MovingTools;
   readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
-  /** By class of tasks: when a search was last in vain. */
+  /** The time of the last failed search, by task equivalence class. */
   readonly #inVain = new Map<string, number>();
 
   constructor(tools: MovingTools, queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>) {
@@ -35,7 +39,10 @@ export class MovingRoom {
     this.#queue = queue;
   }
 
-  /** `search` finds what moves make room for; undefined when it is not the time for that, or in vain. */
+  /**
+   * Runs `search` if the task has waited long enough and its class is not in cooldown. Returns undefined if
+   * the search is skipped or finds nothing.
+   */
   when<T>(queued: QueuedTask, key: string, search: (find: typeof this.find) => T | undefined): T | undefined {
     const { nowMs } = this.#queue;
     if (!this.#queue.hasWaitedLong(queued)) return undefined;
@@ -55,20 +62,23 @@ export class MovingRoom {
 
 const maxClasses = 1000;
 
-/** Nodes that are tried out, those with the least to move first. */
+/** The maximum number of nodes to simulate, starting with the nodes that need the fewest moves. */
 const maxTries = 16;
 
 interface Candidate {
   slot: number;
   leaving: readonly PlacedTask[];
-  /** Of the nodes' resources, what leaves. */
+  /** The total size of the tasks to move, as a fraction of the node's resources. */
   size: number;
 }
 
-/** Undefined: no moves make room for the task. */
+/**
+ * Finds a node on which the task fits after other tasks are moved away. Returns undefined if there is no such
+ * node.
+ */
 export function roomByMoves(tools: MovingTools, task: SchedulingTask): Preemption | undefined {
   const { snapshot } = tools.state;
-  // Which GPU somebody leaves matters as much as how many.
+  // Skip GPU tasks: this search only sums amounts, but it matters which GPU a moved task frees.
   if (task.requests[gpuMilli] !== undefined) return undefined;
   const candidates: Candidate[] = [];
   for (let slot = 0; slot < snapshot.size; slot++) {
@@ -117,7 +127,10 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
   return leaving && { slot, leaving, size: leaving.reduce((sum, placed) => sum + sizeOf(placed), 0) };
 }
 
-/** One that is told to end comes back elsewhere by its job; whoever is tied to others or to files there stays. */
+/**
+ * Reports whether a task may be evicted for the pending task. Its job must be able to recreate it elsewhere,
+ * so gang members and tasks tied to the node's volumes or devices stay.
+ */
 function mayLeave(
   { task, ending, priority, job, gang, footprint }: PlacedTask,
   asking: SchedulingTask,
@@ -132,7 +145,10 @@ function isDisplaced(priority: number, asking: SchedulingTask): boolean {
   return priority < victimLimit(asking.priority);
 }
 
-/** The smallest that is enough by itself, or else the largest until it is enough. */
+/**
+ * Picks the smallest task that frees enough on its own. Otherwise picks tasks from the largest down until
+ * they free enough.
+ */
 function fewestOf(
   ascending: readonly PlacedTask[],
   missing: Readonly<Record<string, number>>,

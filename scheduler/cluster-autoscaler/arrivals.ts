@@ -1,44 +1,53 @@
-/** Machines that were asked for and are not there yet, and pools whose machines do not come. */
+/**
+ * Tracks machines that were requested but have not joined yet, and backs off node pools whose machines fail
+ * to join.
+ */
 import type { Pool } from './pool.ts';
 
-/** Doubles from one failure to the next. */
+/**
+ * The initial backoff of a node pool whose machines failed to join. Doubles with each consecutive failure.
+ */
 const firstRestMs = 5 * 60_000;
 const longestRestMs = 60 * 60_000;
 
 interface Expected {
-  /** When each was asked for, the oldest first. */
+  /** The time at which each pending machine was requested, oldest first. */
   sinceMs: number[];
   failures: number;
   restsUntilMs: number;
-  /** What was found in the last look, for people. */
+  /** A human-readable description of the failure that the last update found. */
   late?: string;
 }
 
 export class Arrivals {
   readonly #pools = new Map<string, Expected>();
 
-  /** Takes note of those that have come, and gives up those that take too long. `missing`: wanted and not there. */
+  /**
+   * Records the machines that have joined and gives up on overdue machines. `missing` is the number of
+   * desired machines that have not joined.
+   */
   update({ name, arrivesWithinMs, outage }: Pool, missing: number, nowMs: number): void {
     const expected = this.#of(name);
     const { sinceMs } = expected;
     delete expected.late;
     if (sinceMs.length > missing) {
-      // One came: the pool works.
+      // A machine joined, so the pool works: reset its backoff.
       expected.failures = 0;
       expected.restsUntilMs = Number.NEGATIVE_INFINITY;
       sinceMs.splice(0, sinceMs.length - missing);
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // Whoever was sent to it while it rests had no other pool; its controller pauses between attempts.
+    // During backoff, an outage is not a new failure: the pool only gets tasks that no other pool can run,
+    // and its controller already pauses between attempts.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
     if (!isLate && !hasFailed) return;
-    expected.late = `${sinceMs.length} did not come (${outage ?? 'they take too long'}): for a while it is asked only for what no other pool can serve`;
+    expected.late = `${sinceMs.length} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
     expected.restsUntilMs = nowMs + Math.min(longestRestMs, firstRestMs * 2 ** expected.failures++);
   }
 
-  /** So many more were asked for. */
+  /** Records that `count` more machines were requested from the pool. */
   expect(pool: string, count: number, nowMs: number): void {
     for (let one = 0; one < count; one++) this.#of(pool).sinceMs.push(nowMs);
   }
@@ -47,12 +56,15 @@ export class Arrivals {
     return this.#of(pool).sinceMs.length;
   }
 
-  /** Others come first until then: what was asked for last did not come. */
+  /**
+   * Returns when the pool's backoff expires. Until then other pools are preferred, because its last machines
+   * failed to join.
+   */
   restsUntil(pool: string): number {
     return this.#of(pool).restsUntilMs;
   }
 
-  /** What the last `update` gave up, for people. */
+  /** Returns a human-readable description of the machines that the last `update` gave up on. */
   lateOf(pool: string): string | undefined {
     return this.#of(pool).late;
   }

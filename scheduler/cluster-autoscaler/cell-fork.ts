@@ -1,6 +1,6 @@
 /**
- * A copy of the live cell to try things on, kept up by the same events as the scheduler's own state. Nothing that is
- * tried here is seen there.
+ * A copy of the live cluster for autoscaling simulations, updated from the same watch events as the
+ * scheduler's own state. Simulations never affect the scheduler's state.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
@@ -13,15 +13,17 @@ import { ClusterState } from '../cluster-state.ts';
 import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 
 export class CellFork {
-  /** Counts what was taken over: as long as it stands, every trial ends as before. */
+  /**
+   * Incremented on every relevant change. While it is unchanged, a repeated simulation gives the same result.
+   */
   version = 0;
   readonly state = new ClusterState(() => {});
   readonly #nodes = new Map<string, NodeFacts>();
-  /** By node, then by uid. */
+  /** The bound tasks, by node name and then by task UID. */
   readonly #tasks = new Map<string, Map<string, Task>>();
   readonly #nodeOf = new Map<string, string>();
 
-  /** Takes over an object as the API server has it. */
+  /** Adds or updates an object from the API server. */
   set(object: KubeObject): void {
     if (object.kind === Task.kind) this.#setTask(object as Task);
     else if (object.kind === Node.kind) this.#setNode(nodeFacts(object as Node));
@@ -31,7 +33,7 @@ export class CellFork {
     }
   }
 
-  /** Most of what agents report of their nodes is no news here. */
+  /** Updates a node only if a field that affects scheduling changed. Most node status updates change none. */
   #setNode(facts: NodeFacts): void {
     if (isDeepStrictEqual(this.#nodes.get(facts.name), facts)) return;
     this.version++;
@@ -79,19 +81,19 @@ export class CellFork {
     return this.#nodes.get(node);
   }
 
-  /** Those that hold something of the node. */
+  /** Returns the bound, non-terminal tasks on the node. */
   tasksOn(node: string): readonly Task[] {
     return [...(this.#tasks.get(node)?.values() ?? [])];
   }
 
-  /** Share of the node in use: of cpu or of memory, whichever is scarcer. */
+  /** Returns the requested fraction of the node's CPU or memory, whichever is higher. */
   fullness(node: string): number {
     const { cpu = 0, memory = 0 } = this.facts(node)?.allocatable ?? {};
     const used = this.used(node);
     return Math.max((used['cpu'] ?? 0) / cpu, (used['memory'] ?? 0) / memory);
   }
 
-  /** What its tasks request together. */
+  /** Returns the sum of the resource requests of the node's tasks. */
   used(node: string): ResourceAmounts {
     const used: ResourceAmounts = {};
     for (const task of this.tasksOn(node)) addAmounts(used, requestsOf(task));
@@ -101,7 +103,7 @@ export class CellFork {
 
 const requests = new WeakMap<Task, ResourceAmounts>();
 
-/** Worked out once for each task. */
+/** Returns the task's resource requests, cached per task object. */
 function requestsOf(task: Task): ResourceAmounts {
   let known = requests.get(task);
   if (!known) requests.set(task, (known = taskRequests(task.spec)));

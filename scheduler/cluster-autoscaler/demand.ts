@@ -1,4 +1,7 @@
-/** What refused tasks ask of machines that could be fetched: like tasks together, each with the machines that would take one. */
+/**
+ * Converts unschedulable tasks into demand for new machines: groups equivalent tasks and finds the machine
+ * types that can run each group.
+ */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { classKeyOf } from '../core/cell/class-key.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
@@ -7,17 +10,17 @@ import { feasibleSlots } from '../core/schedule.ts';
 import { type Cover, coverOf, type Demand, isBetter, type MachineKind } from './machine-cover.ts';
 import type { Trial } from './trial.ts';
 
-/** Machines that could be fetched. */
+/** The machines that a node pool can still provision. */
 export interface Supply {
   pool: string;
-  /** What one of them is as a node, but for its name. */
+  /** The template node for a machine of this pool. Its name is a placeholder. */
   machine: NodeFacts;
-  /** Above 0, in the unit of all pools. */
+  /** The cost of one machine. Positive, and in the same unit for all pools. */
   cost: number;
   atMost: number;
 }
 
-/** Tasks that are alike. */
+/** A group of tasks with identical scheduling requirements. */
 export interface TaskClass {
   key: string;
   tasks: SchedulingTask[];
@@ -25,7 +28,7 @@ export interface TaskClass {
 
 let machineCount = 0;
 
-/** A machine that is not there yet, as a node. */
+/** Creates a simulated node for a machine that has not been provisioned yet. */
 export function machineOf({ pool, machine }: Pick<Supply, 'pool' | 'machine'>): NodeFacts {
   const name = `${pool} to come ${String(++machineCount).padStart(9, '0')}`;
   return { ...machine, name, labels: { ...machine.labels, [hostnameLabel]: name } };
@@ -34,7 +37,7 @@ export function machineOf({ pool, machine }: Pick<Supply, 'pool' | 'machine'>): 
 export function classesOf({ state }: Trial, tasks: readonly SchedulingTask[]): TaskClass[] {
   const classes = new Map<string, TaskClass>();
   for (const task of tasks) {
-    // A gang finds its place as a whole, so it is a class of its own.
+    // A gang is placed as a unit, so each gang forms its own class.
     const key = `${classKeyOf(task, state.snapshot)}\n${task.gang ? task.job : ''}`;
     const known = classes.get(key);
     if (known) known.tasks.push(task);
@@ -43,7 +46,10 @@ export function classesOf({ state }: Trial, tasks: readonly SchedulingTask[]): T
   return [...classes.values()];
 }
 
-/** The cheapest machines for them, as far as sums can tell. `limits`: by class, how many of it go on one machine. */
+/**
+ * Estimates the cheapest number of machines from each supply, using resource totals only. `limits` gives the
+ * maximum number of tasks per machine for each class.
+ */
 export function machinesFor(
   trial: Trial,
   classes: readonly TaskClass[],
@@ -61,7 +67,10 @@ export function machinesFor(
   return coverOf(kinds, demands).machines;
 }
 
-/** Of each class: which machines would take one of it, as the core says. What spreads them is left to the trial. */
+/**
+ * Returns, for each task class, the supplies whose machines pass the scheduler's filters. Topology spread
+ * constraints are ignored here and checked in the later simulation.
+ */
 function takersOf(
   { state, profile }: Trial,
   classes: readonly TaskClass[],
@@ -92,7 +101,10 @@ interface Choice {
   perMachine: number | undefined;
 }
 
-/** One for each domain that they have to be spread over; a gang that must stay together goes where it costs least. */
+/**
+ * Splits a class into one demand per topology domain that it must spread over. A gang that must stay in one
+ * domain gets the cheapest domain.
+ */
 function demandsOf(
   { tasks }: TaskClass,
   { supplies, kinds, takers, perMachine = Number.POSITIVE_INFINITY }: Choice,

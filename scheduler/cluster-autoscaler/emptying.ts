@@ -1,7 +1,7 @@
 /**
- * Which machines nobody needs: those on which nothing runs, and those whose tasks the scheduler's core can place on
- * others, all of them, within their budgets. Each that is found counts as gone for the next one, so all of them can
- * go together.
+ * Finds machines that can be scaled down: empty machines, and machines whose tasks can all be rescheduled
+ * elsewhere within their disruption budgets. Each machine found is treated as removed when the next is
+ * evaluated, so all of them can be removed together.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
@@ -16,9 +16,12 @@ import type { CellFork } from './cell-fork.ts';
 import type { Trial } from './trial.ts';
 
 export interface EmptyingRules {
-  /** Whether the task may go on elsewhere for this. */
+  /** Reports whether the task may be moved to another node for a scale-down. */
   mayMove: (task: Task) => boolean;
-  /** Machines that turn out to be needed, after which the others wait for the next look; default 10. */
+  /**
+   * The number of failed drain simulations after which the remaining machines wait for the next iteration.
+   * Defaults to 10.
+   */
   maxFailures?: number;
 }
 
@@ -40,7 +43,7 @@ export class Emptying {
     this.#budgets = new BudgetUse(fork.state.budgets);
   }
 
-  /** Nothing is placed there any more. */
+  /** Cordons the node in the simulation. */
   close(node: string): void {
     const facts = this.#fork.facts(node);
     if (!facts || facts.unschedulable || this.#closed.has(node)) return;
@@ -48,12 +51,18 @@ export class Emptying {
     this.#fork.state.setNode({ ...facts, unschedulable: true });
   }
 
-  /** What keeps it from being returned at once; tasks that every node has, or that run on what is left over, do not. */
+  /**
+   * Returns the tasks that prevent the node from being removed immediately. Per-node (DaemonSet-style) tasks
+   * and tasks of very low priority do not count.
+   */
   heldBy(node: string): Task[] {
     return this.#fork.tasksOn(node).filter((task) => !isLeftBehind(task));
   }
 
-  /** Whether its tasks would all find room elsewhere; then they are there from now on, and the machine is closed. */
+  /**
+   * Reports whether all of the node's tasks fit elsewhere. If so, the simulation keeps them on their new
+   * nodes and cordons this node.
+   */
   empty(node: string, tasks: readonly Task[]): boolean {
     if (this.#failures >= (this.#rules.maxFailures ?? usualFailures) || this.#trial.isUsed(node))
       return false;
@@ -83,7 +92,10 @@ export class Emptying {
     return false;
   }
 
-  /** Nobody leaves a machine for one that is still on its way. */
+  /**
+   * Reports whether the node already exists. Tasks are never moved to a machine that is still being
+   * provisioned.
+   */
   #isThere(node: string | undefined): boolean {
     return node !== undefined && this.#fork.facts(node) !== undefined;
   }
@@ -92,7 +104,7 @@ export class Emptying {
     return this.#budgets.spares({ job, identity });
   }
 
-  /** Once the trial has taken back all that it placed: everything is as it was. */
+  /** Restores the simulated cluster. Call this after the simulation has reverted all of its placements. */
   undo(): void {
     for (const task of this.#moved.splice(0)) this.#fork.state.setTask(task);
     for (const facts of this.#closed.values()) this.#fork.state.setNode(facts);
@@ -102,14 +114,14 @@ export class Emptying {
 
 const forms = new WeakMap<Task, SchedulingTask>();
 
-/** The task as it would be decided on again, worked out once for each. */
+/** Returns the task as an unbound task to reschedule, cached per task object. */
 function formOf(task: Task): SchedulingTask {
   let known = forms.get(task);
   if (!known) forms.set(task, (known = schedulingTask(unbound(task))));
   return known;
 }
 
-/** It ends with its machine, and nobody has to make room for it elsewhere. */
+/** Reports whether the task simply terminates with its machine and needs no capacity elsewhere. */
 function isLeftBehind(task: Task): boolean {
   if (task.metadata.deletionTimestamp !== undefined) return true;
   if (task.spec.reservation !== undefined) return false;
@@ -118,7 +130,10 @@ function isLeftBehind(task: Task): boolean {
   return isTied({ nodeAffinity: task.spec.affinity?.nodeAffinity ?? {} });
 }
 
-/** Whoever is started again anyway loses nothing by it; the work of others would be lost, and room was promised where it is. */
+/**
+ * Reports whether the task can be moved safely. Tasks that always restart lose nothing, whereas other tasks
+ * would lose their work, and a reservation guarantees capacity on its current node.
+ */
 function isMovable(task: Task): boolean {
   const { spec } = task;
   if (spec.restartPolicy !== 'Always' || spec.gang || spec.reservation !== undefined) return false;

@@ -1,28 +1,31 @@
 /**
- * Which machines to fetch for tasks that fit nowhere. Sums say what would be cheapest (machine-cover.ts), the
- * scheduler's core places the tasks on machines of that kind which do not exist yet, and those it uses are fetched:
- *
- *   refused tasks ──demand──▶ machines ──trial──▶ used ones, and who is left
- *                     ▲                              │
- *                     └── what sums do not see ──────┘
+ * Decides which machines to provision for unschedulable tasks. An estimate from resource totals picks the
+ * cheapest machines (machine-cover.ts). The scheduler then places the tasks on simulated machines of those
+ * types, and the machines that it uses are provisioned. Tasks that remain, because of constraints that totals
+ * cannot express, go through another round.
  */
 import { classesOf, machineOf, machinesFor, type Supply, type TaskClass } from './demand.ts';
 import type { Refused, Trial } from './trial.ts';
 
 export interface Growth {
-  /** By name, as they stand on the copy of the cell: of which pool they would be. */
+  /** The node pool of each machine to provision, by the name of its simulated node. */
   machines: ReadonlyMap<string, string>;
-  /** Whom no machine would help, and why not. */
+  /** The tasks that no new machine would help, each with the reason. */
   unserved: readonly Refused[];
 }
 
-/** Who is left after so many tries is looked at again when the machines have come. */
+/**
+ * The maximum number of planning rounds. Remaining tasks are reconsidered once the new machines have joined.
+ */
 const maxRounds = 12;
 
-/** Whoever is served stays placed on the trial, and the machines on its copy of the cell. */
+/**
+ * Plans new machines for the unschedulable tasks. The planned machines and the tasks placed on them stay in
+ * the simulation.
+ */
 export function growthFor(trial: Trial, refused: readonly Refused[], supplies: readonly Supply[]): Growth {
   const planned = new PlannedMachines(trial, supplies);
-  /** By class: on one machine go no more than this. */
+  /** The maximum number of tasks per machine, by task class. */
   const limits = new Map<string, number>();
   const refusedTwice: Refused[] = [];
   let refusedOnce = new Set<string>();
@@ -74,7 +77,7 @@ class PlannedMachines {
     this.#supplies = supplies;
   }
 
-  /** What could still be fetched. */
+  /** Returns the supplies, reduced by the machines that are already planned. */
   left(): Supply[] {
     const planned = new Map<string, number>();
     for (const pool of this.machines.values()) planned.set(pool, (planned.get(pool) ?? 0) + 1);
@@ -84,7 +87,7 @@ class PlannedMachines {
     }));
   }
 
-  /** So many of each supply; gives their names. */
+  /** Adds `counts[i]` simulated machines of supply `i` and returns their names. */
   add(counts: readonly number[]): Set<string> {
     const added = new Set<string>();
     for (const [at, count] of counts.entries()) {

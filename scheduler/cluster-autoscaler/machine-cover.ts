@@ -1,14 +1,15 @@
 /**
- * Which machines would hold a demand at the least cost, by sums alone: an estimate that the scheduler's core then
- * proves (growth.ts). Tasks that are alike are one demand, so that ten thousand of them cost no more than one.
+ * Estimates the cheapest set of machines for a demand from resource totals alone. The scheduler then verifies
+ * the estimate by simulation (scale-up.ts). Equivalent tasks form a single demand, so ten thousand of them take
+ * no longer to evaluate than one.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 
-/** Machines of one kind. */
+/** A machine type that can be provisioned. */
 export interface MachineKind {
-  /** What one of them has. */
+  /** The allocatable resources of one machine. */
   room: ResourceAmounts;
-  /** In any unit, above 0; the same for all kinds. */
+  /** The cost of one machine. Positive, and in the same unit for all machine types. */
   cost: number;
   atMost: number;
 }
@@ -16,37 +17,40 @@ export interface MachineKind {
 export interface Demand {
   requests: ResourceAmounts;
   count: number;
-  /** At most so many on one machine. */
+  /** The maximum number of these tasks on one machine. */
   perMachine: number;
-  /** Numbers of the kinds that would take one. */
+  /** The indexes of the machine types that can run these tasks. */
   kinds: readonly number[];
 }
 
 interface Sized extends Demand {
-  /** As pairs, which are walked through often. */
+  /** The requests as an array of pairs, which is faster to iterate over. */
   amounts: readonly (readonly [resource: string, amount: number])[];
-  /** What one costs where it is cheapest, as a share of a machine. */
+  /**
+   * The cost of one task on its cheapest machine type: the machine's cost times the fraction that the task
+   * uses.
+   */
   worth: number;
   allowed: ReadonlySet<number>;
 }
 
 interface Fill {
   kind: number;
-  /** How many of which demands are on one machine. */
+  /** The number of tasks of each demand that are packed onto one machine. */
   counts: readonly (readonly [demand: number, count: number])[];
-  /** Worth on the machine for each unit of its cost. */
+  /** The total `worth` of the tasks on the machine, divided by the machine's cost. */
   yield: number;
 }
 
 export interface Cover {
-  /** How many of each kind. */
+  /** The number of machines of each type. */
   machines: number[];
   cost: number;
-  /** Tasks that they leave out, as there may be no more of them. */
+  /** The number of tasks that remain unplaced because the machine types have reached their limits. */
   left: number;
 }
 
-/** What no kind can take is of no account. */
+/** Returns the cheapest set of machines found for the demands. Ignores demands that fit no machine type. */
 export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[]): Cover {
   const sized = demands
     .map((demand) => ({
@@ -68,14 +72,20 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
   return covers.reduce((best, one) => (isBetter(one, best) ? one : best));
 }
 
-/** Kinds that are tried without the others: taking the fullest first may end with one too many. */
+/**
+ * The number of machine types that are also tried on their own, because the greedy mix can end up with one
+ * machine too many.
+ */
 const mostAlone = 8;
 
 export function isBetter(one: Cover, other: Cover): boolean {
   return one.left < other.left || (one.left === other.left && one.cost < other.cost);
 }
 
-/** Of a machine, by what it needs most; infinite when it is too small. */
+/**
+ * Returns the fraction of a machine that one task uses, by its dominant resource, or infinity if the task
+ * does not fit.
+ */
 function shareOf({ requests }: Demand, { room }: MachineKind): number {
   let share = 0;
   for (const resource in requests) {
@@ -85,7 +95,10 @@ function shareOf({ requests }: Demand, { room }: MachineKind): number {
   return share;
 }
 
-/** The fullest for its cost comes first, as often as it can be filled alike. */
+/**
+ * Greedily picks the machine type that packs the most per unit of cost, and repeats that packing as often as
+ * the remaining tasks allow.
+ */
 function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice: readonly number[]): Cover {
   const machines = kinds.map(() => 0);
   const left = demands.map(({ count }) => count);
@@ -93,7 +106,7 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // It was as full as it gets of each: with as many left it is filled alike.
+    // Reuse the cached packing: it stays the same as long as enough tasks of each demand remain.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);
@@ -117,7 +130,7 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   return { machines, cost, left: left.reduce((sum, count) => sum + count, 0) };
 }
 
-/** Large ones first. */
+/** Packs one machine, starting with the largest tasks. */
 function fillOf(
   { room, cost }: MachineKind,
   { kind, demands, left }: { kind: number; demands: readonly Sized[]; left: readonly number[] },

@@ -1,11 +1,11 @@
 /**
- * Keeps the pools in step with the work while this process leads: looks at them every ten seconds, and soon after tasks
- * fit nowhere or a pool is new or changed, and writes to the status of each how many machines it is to have. A controller
- * does the rest.
+ * Runs the cluster autoscaler while this process is the leader. It evaluates the node pools every ten
+ * seconds, and shortly after a task becomes unschedulable or a pool is created or changed. It writes the
+ * desired size to each pool's status, and a controller provisions and deprovisions the machines.
  *
- *   informers ──▶ copy of the cell ──look──▶ status.wanted, status.leaving, status.reason
+ *   informers ──▶ copy of the cluster ──reconcile──▶ status.wanted, status.leaving, status.reason
  *
- * Without pools there is no copy, and nothing to do.
+ * If there are no node pools, it keeps no copy of the cluster and does nothing.
  */
 import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
@@ -24,7 +24,7 @@ import { CellFork } from './cell-fork.ts';
 import { type PoolDecision, poolOf } from './pool.ts';
 import { PoolScaler } from './pool-scaler.ts';
 
-/** An informer of any kind. */
+/** The subset of an informer that the autoscaler needs, for any resource kind. */
 export interface CellInformer {
   readonly resource: { kind: string };
   readonly cache: { list(): KubeObject[]; get(key: string): KubeObject | undefined };
@@ -34,7 +34,7 @@ export interface CellInformer {
 export interface PoolKeeperOptions {
   client: Client;
   pools: Informer<NodePool>;
-  /** Of all that the scheduler knows of the cell. */
+  /** The informers for every kind that the scheduler watches. */
   informers: readonly CellInformer[];
   waiting: () => Iterable<SchedulingTask>;
   profile: Profile;
@@ -45,11 +45,14 @@ export interface PoolKeeperOptions {
 }
 
 const lookMs = 10_000;
-/** Share of the time that looks may take: the scheduler decides on nothing else meanwhile. */
+/** The maximum fraction of time spent on autoscaling, which blocks scheduling while it runs. */
 const mostOfTime = 0.05;
-/** Events of one look: of thousands that wait, some are enough. */
+/**
+ * The maximum number of task events per iteration, so that thousands of pending tasks do not flood the API
+ * server.
+ */
 const mostAnnounced = 50;
-/** Tasks that come together are looked at together. */
+/** A short delay that lets tasks created together be evaluated in one iteration. */
 const soonMs = 1000;
 
 interface Copy {
@@ -60,9 +63,9 @@ interface Copy {
 export class PoolKeeper {
   readonly #options: PoolKeeperOptions;
   readonly #loop: Loop;
-  /** What each pool was told last. */
+  /** The last decision for each node pool, by name. */
   readonly #told = new Map<string, PoolDecision>();
-  /** Uids of tasks that know that a machine comes for them. */
+  /** The UIDs of the tasks that already have a MachineAwaited event. */
   readonly #announced = new Set<string>();
   #copy: Copy | undefined;
   #isDue = false;
@@ -90,7 +93,7 @@ export class PoolKeeper {
     this.#dropCopy();
   }
 
-  /** Tasks fit nowhere. */
+  /** Schedules an early iteration. Called when tasks are unschedulable. */
   lookSoon(): void {
     if (this.#copy) this.#wakeSoon();
   }
@@ -104,7 +107,10 @@ export class PoolKeeper {
     });
   }
 
-  /** Gives the pause until the next look: a large cell with a large backlog is looked at less often. */
+  /**
+   * Runs one autoscaling iteration and returns the delay until the next. The delay grows when iterations are
+   * slow, as in a large cluster with a large backlog.
+   */
   async #look(): Promise<number> {
     const { pools: informer, informers, waiting, clock } = this.#options;
     const objects = informer.cache.list().filter(({ metadata }) => !metadata.deletionTimestamp);
@@ -132,7 +138,7 @@ export class PoolKeeper {
     return Math.max(lookMs, tookMs / mostOfTime);
   }
 
-  /** Tells the tasks, each once, that a machine comes for them. */
+  /** Records one event on each pending task for which a machine is being provisioned. */
   #announce(tasks: readonly SchedulingTask[], served: ReadonlyMap<string, string>): void {
     const { informers, events } = this.#options;
     const cache = informers.find(({ resource }) => resource.kind === Task.kind)?.cache;
@@ -143,7 +149,7 @@ export class PoolKeeper {
       const task = pool === undefined || this.#announced.has(uid) ? undefined : cache?.get(key);
       if (!task || left-- <= 0) continue;
       this.#announced.add(uid);
-      const message = `a machine of pool ${pool} is on its way`;
+      const message = `waiting for a new machine from node pool "${pool}"`;
       events.record(task, { type: 'Normal', reason: 'MachineAwaited', message });
     }
   }
@@ -160,7 +166,7 @@ export class PoolKeeper {
     try {
       await client.patch(NodePool, { name }, { type: 'merge', body }, { subresource: 'status' });
     } catch (error) {
-      // It was deleted meanwhile.
+      // Ignore a node pool that was deleted in the meantime.
       if (!hasReason(error, 'NotFound')) throw error;
     }
     if (reason !== undefined && reason !== status.reason)

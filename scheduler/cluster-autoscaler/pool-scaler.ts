@@ -1,11 +1,11 @@
 /**
- * Decides how many machines each pool is to have and which of them may go, by trying it on a copy of the cell:
+ * Decides each node pool's desired size and which machines to remove, by simulating on a copy of the cluster:
  *
- *   waiting tasks ──▶ on what is there or on its way ──▶ on more machines, the cheapest ──▶ wanted
- *   machines that nobody needs for a while ──▶ leaving
+ *   pending tasks ──▶ existing and requested machines ──▶ the cheapest new machines ──▶ wanted
+ *   machines that have been unneeded for long enough ──▶ leaving
  *
- * Pure but for its memory of times: the same looks at the same times give the same decisions.
- * Invariant: after a look, the copy is as it was.
+ * Deterministic: it only remembers timestamps, so the same inputs at the same times give the same decisions.
+ * Invariant: each iteration leaves the copy unchanged.
  */
 import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
@@ -21,18 +21,18 @@ import { Unneeded } from './unneeded.ts';
 
 export interface Look {
   pools: readonly Pool[];
-  /** Tasks without a node. */
+  /** The pending tasks, which are not bound to a node. */
   waiting: readonly SchedulingTask[];
-  /** On a clock that never jumps. */
+  /** The current time on a monotonic clock. */
   nowMs: number;
 }
 
 export interface Outcome {
-  /** By pool. */
+  /** The scaling decision for each node pool, by name. */
   decisions: ReadonlyMap<string, PoolDecision>;
-  /** By uid of a waiting task: the pool whose machine it waits for. */
+  /** The node pool whose new machine each pending task waits for, by task UID. */
   served: ReadonlyMap<string, string>;
-  /** By uid: why no machine of any pool would help. */
+  /** The reason why no node pool can run a pending task, by task UID. */
   unserved: ReadonlyMap<string, string>;
 }
 
@@ -50,7 +50,7 @@ export class PoolScaler {
   look({ pools, waiting, nowMs }: Look): Outcome {
     this.#arrivals.forgetAllBut(new Set(pools.map(({ name }) => name)));
     const emptying = new Emptying(this.#fork, this.#trial);
-    /** Machines that are not there yet, and their pools. */
+    /** The node pool of each machine that has not joined yet, by simulated node name. */
     const coming = new Map<string, string>();
     try {
       for (const pool of pools) {
@@ -75,7 +75,10 @@ export class PoolScaler {
     }
   }
 
-  /** Pools whose last machines did not come have their turn after the others, for those who are left. */
+  /**
+   * Plans the scale-up. Pools in backoff, whose last machines failed to join, are tried last and only for the
+   * remaining tasks.
+   */
   #grow({ pools, waiting, nowMs }: Look, coming: Map<string, string>): Growth {
     const rests = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);
     const turns = [pools.filter((pool) => !rests(pool)), ...(pools.some(rests) ? [pools.filter(rests)] : [])];
@@ -99,10 +102,10 @@ export class PoolScaler {
     return { machines, unserved };
   }
 
-  /** Puts the machines that are on their way where they will be. */
+  /** Adds a simulated node for each machine that is being provisioned. */
   #expectMachines(pool: Pool, coming: Map<string, string>, nowMs: number): void {
     const supply = this.#supplyOf(pool);
-    /** Those that have come and are about to be ready offer what the others on their way do. */
+    /** Machines that have joined but are not Ready yet count as still being provisioned. */
     const starting = membersOf(pool).filter(
       ({ name, sinceMs }) => !this.#fork.facts(name)?.ready && nowMs - sinceMs < pool.arrivesWithinMs,
     );
@@ -114,14 +117,17 @@ export class PoolScaler {
     }
   }
 
-  /** What could be fetched beside those that are there or on their way. */
+  /** Returns what the pool can still provision beyond its existing and requested machines. */
   #supplyOf(pool: Pool): Supply {
     const machine = { ...pool.machine, allocatable: this.#allocatableOf(pool) };
     const all = pool.nodes.length + this.#arrivals.count(pool.name);
     return { pool: pool.name, machine, cost: pool.cost, atMost: Math.max(0, pool.max - all) };
   }
 
-  /** Machines keep something for themselves, which no template knows: those that came tell. */
+  /**
+   * Returns a new machine's allocatable resources. The template does not know how much a machine reserves for
+   * the system, so it is capped by what an existing node reports.
+   */
   #allocatableOf({ machine, nodes }: Pool): Pool['machine']['allocatable'] {
     const facts = nodes
       .map(({ name }) => this.#fork.facts(name))
@@ -163,7 +169,7 @@ export class PoolScaler {
 }
 
 interface Sight {
-  /** Machines that are not there yet, and their pools. */
+  /** The node pool of each machine that has not joined yet, by simulated node name. */
   coming: ReadonlyMap<string, string>;
   emptying: Emptying;
   growth: Growth;
@@ -182,9 +188,9 @@ function reasonOf({
   late: string | undefined;
 }): string {
   return [
-    ...(fetched > 0 ? [`${fetched} more for tasks that fit nowhere`] : []),
-    ...(more > 0 ? [`${more} more for its min and its warm machines`] : []),
-    ...(going > 0 ? [`${going} less, as nobody needs ${going === 1 ? 'it' : 'them'}`] : []),
+    ...(fetched > 0 ? [`adding ${fetched} for unschedulable tasks`] : []),
+    ...(more > 0 ? [`adding ${more} to satisfy spec.min and spec.warm`] : []),
+    ...(going > 0 ? [`removing ${going} unneeded ${going === 1 ? 'machine' : 'machines'}`] : []),
     ...(late === undefined ? [] : [late]),
   ].join('; ');
 }
@@ -193,7 +199,7 @@ export function membersOf({ nodes, leaving }: Pick<Pool, 'nodes' | 'leaving'>): 
   return nodes.filter(({ name }) => !leaving.includes(name));
 }
 
-/** Who was told to go and has not gone. */
+/** Returns the nodes that were marked for removal and still exist. */
 function stillThere({ nodes, leaving }: Pool): string[] {
   return leaving.filter((one) => nodes.some(({ name }) => name === one));
 }

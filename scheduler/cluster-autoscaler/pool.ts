@@ -1,4 +1,4 @@
-/** Pools of machines as they are decided on: what their owner allows, and what there is. */
+/** The autoscaler's view of a node pool: its configured limits and its current nodes. */
 
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -8,63 +8,72 @@ import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 
 export interface Pool {
   name: string;
-  /** What one of its machines is as a node, but for its name. */
+  /** The template node for a machine of this pool. Its name is a placeholder. */
   machine: NodeFacts;
-  /** Of one machine, beside those of other pools; above 0. */
+  /** The cost of one machine relative to the machines of other pools. Always positive. */
   cost: number;
   min: number;
   max: number;
-  /** Machines that are kept empty, for bursts. */
+  /** The number of machines to keep empty as headroom for bursts. */
   warm: number;
-  /** How long nobody needs a machine before it goes. */
+  /** How long a machine must be unneeded before it is removed. */
   idleAfterMs: number;
-  /** What takes longer will not come. */
+  /** The provisioning timeout. A machine that has not joined by then is considered failed. */
   arrivesWithinMs: number;
-  /** Of those that may go, first where most of the pool are of one value of this label; absent: the oldest. */
+  /**
+   * A node label to balance by: scale-down first removes nodes with the label value that is most common in
+   * the pool. If unset, the oldest node is removed first.
+   */
   balancedBy?: string;
-  /** As it was told last. */
+  /** The desired number of machines from the last decision. */
   wanted: number;
   leaving: readonly string[];
-  /** All that are of it, those that leave included, but none that its controller has given up. */
+  /**
+   * The pool's nodes, including nodes marked for removal, but excluding nodes that the pool controller has
+   * given up on.
+   */
   nodes: readonly PoolNode[];
-  /** Why its provider gives no machines now. */
+  /** The reason why the pool's provider cannot provision machines at present. */
   outage?: string;
 }
 
 export interface PoolNode {
   name: string;
-  /** When it came, on the clock of the looks. */
+  /** The time at which the node joined, on the autoscaler's monotonic clock. */
   sinceMs: number;
-  /** It has the only copy of a volume, so it never leaves. */
+  /** Whether the node holds the only copy of a volume. Such a node is never removed. */
   holdsData?: boolean;
 }
 
 export interface PoolDecision {
-  /** How many nodes it is to have, beside those that leave. */
+  /** The desired number of nodes, not counting the nodes in `leaving`. */
   wanted: number;
-  /** To be emptied and returned. */
+  /** The nodes to drain and deprovision. */
   leaving: readonly string[];
-  /** Why that changed, for people; absent: it did not. */
+  /** A human-readable reason for the change. Unset if nothing changed. */
   reason?: string;
 }
 
-/** A pool whose owner says that it costs nothing is still not asked for more machines than it takes. */
+/**
+ * The minimum cost of a machine, so that a pool with a cost of 0 still provisions only as many machines as
+ * needed.
+ */
 const leastCost = 1e-6;
 
 export interface PoolSight {
   nodes: readonly Node[];
-  /** Names of the nodes that have the only copy of a volume. */
+  /** The names of the nodes that hold the only copy of a volume. */
   withData?: ReadonlySet<string>;
-  /** What was decided last, which the API server may not know yet. */
+  /** The last decision, which may not have reached the API server yet. */
   told: PoolDecision | undefined;
-  /** By the clock on the wall, and by the one that never jumps. */
+  /** The current wall-clock time. `monotonicMs` is the same instant on the monotonic clock. */
   nowMs: number;
   monotonicMs: number;
 }
 
 export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolSight): Pool {
   const { metadata, spec, status } = pool;
-  // A volume may have been provisioned on a node after it was chosen.
+  // A volume may have been provisioned on a node after the node was chosen for removal.
   const leaving = (told?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));
   const given = new Set(
     (status.machines ?? []).flatMap((one) => (one.phase === 'Returning' ? one.node : [])),
@@ -95,9 +104,9 @@ export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonic
   };
 }
 
-/** Its provider has failed, and is not asked again before that time. */
+/** Returns the provider's error message while the pool waits to retry after a provisioning failure. */
 export function outageOf({ status }: Pick<NodePool, 'status'>, nowMs: number): string | undefined {
   if (status.retryTime === undefined || Date.parse(status.retryTime) <= nowMs) return undefined;
   const wrong = status.conditions?.find((condition) => condition.status === 'False');
-  return wrong?.message ?? 'its machines cannot be fetched';
+  return wrong?.message ?? 'its machines cannot be provisioned';
 }

@@ -1,4 +1,7 @@
-/** The most that ran at once lately: machines that are emptied too eagerly are fetched again when the work returns. */
+/**
+ * Tracks recent peak demand, so that scale-down does not remove machines that would be provisioned again when
+ * the load returns.
+ */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { CellFork } from './cell-fork.ts';
 
@@ -6,10 +9,10 @@ const windowMs = 10 * 60_000;
 const counted = ['cpu', 'memory'] as const;
 
 export class RecentDemand {
-  /** Each less than the one before. */
+  /** The recent peaks of each resource, oldest first. Each peak is lower than the previous peak. */
   readonly #peaks = new Map<string, { atMs: number; amount: number }[]>();
 
-  /** What ran on these nodes, at most, in the last ten minutes. */
+  /** Records the current requests on these nodes and returns their peak over the last ten minutes. */
   follow(fork: CellFork, nodes: readonly string[], nowMs: number): ResourceAmounts {
     const used: ResourceAmounts = {};
     for (const node of nodes) addAmounts(used, fork.used(node));
@@ -27,7 +30,7 @@ export class RecentDemand {
   }
 }
 
-/** Whether nodes with so much room together could hold as much. */
+/** Reports whether the total capacity covers the demand for CPU and memory. */
 export function couldHold(room: ResourceAmounts, demand: ResourceAmounts): boolean {
   return counted.every((resource) => (room[resource] ?? 0) >= (demand[resource] ?? 0));
 }

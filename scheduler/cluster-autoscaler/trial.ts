@@ -1,8 +1,8 @@
 /**
- * Places tasks on a copy of the cell as the scheduler would, gangs together, and takes them off again: what is tried
- * here costs nobody anything.
+ * Simulates scheduling on a copy of the cluster, including gang scheduling, and reverts the placements
+ * afterwards. Real tasks are never affected.
  *
- * Invariant: after `takeBack`, the copy is as it was before the first `place`.
+ * Invariant: after `takeBack`, the copy is in the same state as before the first `place`.
  */
 import type { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
@@ -18,7 +18,7 @@ export interface Refused {
   explanation: Explanation;
 }
 
-/** Nobody waits here for a backoff. */
+/** A frozen clock, because simulations never wait for a backoff. */
 const stillClock = { monotonicMs: () => 0 };
 
 export class Trial {
@@ -26,12 +26,12 @@ export class Trial {
   readonly profile: Profile;
   readonly #queue: SchedulingQueue;
   readonly #decider: Decider;
-  /** By uid: the node. */
+  /** The simulated node of each task, by task UID. */
   readonly #places = new Map<string, string>();
-  /** By node: how many were put there. */
+  /** The number of simulated placements on each node. */
   readonly #counts = new Map<string, number>();
 
-  /** `profile` is the scheduler's own. */
+  /** `profile` is the real scheduler's profile, from which a bin-packing variant is derived. */
   constructor(state: ClusterState, profile: Profile) {
     this.state = state;
     this.profile = packing(profile);
@@ -39,7 +39,7 @@ export class Trial {
     this.#decider = new Decider({ profile: this.profile, state, queue: this.#queue });
   }
 
-  /** Where the task was put, if it was. */
+  /** Returns the node on which the simulation placed the task, if any. */
   nodeOf(uid: string): string | undefined {
     return this.#places.get(uid);
   }
@@ -48,17 +48,17 @@ export class Trial {
     return this.#places.size === 0;
   }
 
-  /** Whether anybody was put there. */
+  /** Reports whether the simulation placed any task on the node. */
   isUsed(node: string): boolean {
     return (this.#counts.get(node) ?? 0) > 0;
   }
 
-  /** Who was put somewhere, and where. */
+  /** Returns the simulated placements as pairs of task UID and node name. */
   get places(): Iterable<[uid: string, node: string]> {
     return this.#places;
   }
 
-  /** Those that fit stay until they are taken back. Gives those that need more room than there is. */
+  /** Places the tasks that fit, which stay until `takeBack`. Returns the tasks that need more capacity. */
   place(tasks: readonly SchedulingTask[]): Refused[] {
     for (const task of tasks) this.#queue.add(task);
     const { placed, refused } = this.#decider.decideBatch(tasks.length);
@@ -72,7 +72,7 @@ export class Trial {
     );
   }
 
-  /** All of them, or those named. */
+  /** Reverts the placements of the given tasks. Defaults to all tasks. */
   takeBack(uids: Iterable<string> = [...this.#places.keys()]): void {
     for (const uid of uids) {
       const node = this.#places.get(uid);
@@ -84,12 +84,18 @@ export class Trial {
   }
 }
 
-/** Others wait for something else: their gang, or a gate. */
+/**
+ * Reports whether more nodes could help the task. Other pending tasks wait for their gang or for a scheduling
+ * gate.
+ */
 function lacksRoom({ reason }: Explanation): boolean {
   return reason === 'Unschedulable' || reason === 'NoNodes';
 }
 
-/** What is spread out of preference would need a machine for each task: what must be holds, and full nodes come first. */
+/**
+ * Derives a profile that keeps the filters but scores only by best fit. Preferred spreading would otherwise
+ * use a new machine for every task.
+ */
 function packing(profile: Profile): Profile {
   const demands = profile.plugins.map(({ preScore: _preScore, score: _score, ...plugin }) => ({
     plugin: plugin as Plugin,

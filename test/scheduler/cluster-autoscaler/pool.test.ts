@@ -47,7 +47,7 @@ it('what was told last counts, and a provider that has failed is not asked befor
   expect(poolOf(failing, { nodes: [], told, nowMs, monotonicMs: 0 })).toMatchObject({
     wanted: 7,
     leaving: [],
-    outage: 'its machines cannot be fetched',
+    outage: 'its machines cannot be provisioned',
   });
   expect(poolOf(failing, { nodes: [], told, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage).toBeUndefined();
 });
