@@ -5,8 +5,8 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { printable } from '../../lib/terminal/output.ts';
+import { holdUps, type Progress, progressOf } from '../../operations/watch/job-progress.ts';
 import type { CommandContext } from '../command.ts';
-import { holdUps, type Progress, progressOf } from './job-progress.ts';
 
 const lookMs = 500;
 /** After so long without a step, people want to know why. */

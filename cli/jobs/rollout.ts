@@ -10,11 +10,11 @@ import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
+import { type Workload, workloadProgress } from '../../operations/watch/workload-progress.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { follow, followJob } from './follow-job.ts';
-import { type Workload, workloadProgress } from './workload-progress.ts';
 
 /** kubectl's own: what `kubectl rollout restart` writes into a Deployment. */
 const restartedAt = 'kubectl.kubernetes.io/restartedAt';

@@ -4,12 +4,12 @@ import { attachQuery } from '../../api/meta/streams/stream-requests.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
+import { logSources } from '../../operations/watch/task-logs.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { detachable } from './detach-keys.ts';
 import { handOver, readOutput, sendInput } from './task-exec.ts';
-import { logSources } from './task-logs.ts';
 
 export interface AttachOptions {
   container?: string;

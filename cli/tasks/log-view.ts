@@ -3,10 +3,16 @@ import { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
+import {
+  hasStarted,
+  type LogQuery,
+  type LogSource,
+  logLines,
+  wasPassedOver,
+} from '../../operations/watch/task-logs.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { hasStarted, type LogQuery, type LogSource, logLines, wasPassedOver } from './task-logs.ts';
 
 export interface LogView {
   context: CommandContext;

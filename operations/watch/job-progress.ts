@@ -3,7 +3,7 @@ import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
-import { newSettings } from '../../operations/jobs/job-settings.ts';
+import { newSettings } from '../jobs/job-settings.ts';
 
 export interface Progress {
   text: string;

@@ -2,9 +2,9 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { Task as TaskResource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import type { Session } from '../../cli/session.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import type { Session } from '../session.ts';
 
 export interface LogQuery {
   follow: boolean;
