@@ -1,7 +1,8 @@
 /** What a user can configure of the API server through `gantry up`, `gantry server` and `gantry join --server`. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { ApiError, messageOf } from '../api/meta/api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
+import { messageOf } from '../lib/errors.ts';
 
 export interface ApiServerOptions {
   /** '' returns to the default policy. */

@@ -11,11 +11,12 @@ import {
 } from '../api/kinds/control-plane/control-plane.ts';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
-import { hasReason, messageOf } from '../api/meta/api-error.ts';
+import { hasReason } from '../api/meta/api-error.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';
 import type { Clock } from '../lib/clock.ts';
+import { messageOf } from '../lib/errors.ts';
 import { printColumns } from './columns.ts';
 import type { Output } from './options.ts';
 

@@ -5,7 +5,6 @@
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
-import { ApiError } from '../api/meta/api-error.ts';
 
 const refusedRanges = [
   '0.0.0.0/8',
@@ -74,11 +73,11 @@ export class AddressGuard {
     return `${plain} is a machine of the cluster, or closed by a network policy`;
   }
 
-  /** Throws ApiError Forbidden for a host that is an address, of which no `lookup` is asked. */
+  /** Throws for a host that is an address, of which no `lookup` is asked. */
   check(host: string): void {
     const address = host.replace(/^\[|\]$/g, '');
     const problem = isIP(address) === 0 ? undefined : this.problemOf(address);
-    if (problem) throw new ApiError('Forbidden', `may not be called: ${problem}`);
+    if (problem) throw new Error(`may not be called: ${problem}`);
   }
 
   /** For `connect` and `request`: gives only addresses that may be called. */
@@ -89,11 +88,7 @@ export class AddressGuard {
         const problems = wanted.map(({ address }) => this.problemOf(address));
         const open = wanted.filter((_, at) => problems[at] === undefined);
         const [first] = open;
-        if (!first)
-          callback(
-            new ApiError('Forbidden', `may not be called: ${problems[0] ?? `${host} has no address`}`),
-            [],
-          );
+        if (!first) callback(new Error(`may not be called: ${problems[0] ?? `${host} has no address`}`), []);
         else if (options.all) callback(null, open);
         else callback(null, first.address, first.family);
       },
@@ -117,7 +112,7 @@ function plainAddress(address: string): string {
   return [upper >> 8, upper & 255, lower >> 8, lower & 255].join('.');
 }
 
-/** `10.0.0.0/8,::1`. Throws ApiError BadRequest. */
+/** `10.0.0.0/8,::1`. Throws for invalid text. */
 export function addressRanges(text: string): BlockList {
   const ranges = new BlockList();
   for (const range of text.split(',').map((each) => each.trim())) {
@@ -125,10 +120,7 @@ export function addressRanges(text: string): BlockList {
     const family = isIP(address);
     const prefix = bits === undefined ? (family === 4 ? 32 : 128) : Number(bits);
     if (family === 0 || prefix > (family === 4 ? 32 : 128))
-      throw new ApiError(
-        'BadRequest',
-        `${JSON.stringify(range)} is no range of addresses such as 10.0.0.0/8 or ::1`,
-      );
+      throw new Error(`${JSON.stringify(range)} is no range of addresses such as 10.0.0.0/8 or ::1`);
     ranges.addSubnet(address, prefix, family === 4 ? 'ipv4' : 'ipv6');
   }
   return ranges;

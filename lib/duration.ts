@@ -1,5 +1,4 @@
 /** Durations as kubectl writes them (`5s`, `3m20s`, `4d2h`), and as people do (`1m30s`, `1.5h`, `250ms`). */
-import { unitMs as goUnitMs } from '../api/meta/query-values.ts';
 
 const minute = 60;
 const hour = 60 * minute;
@@ -34,14 +33,40 @@ function twoUnits(
   return `${Math.floor(seconds / large)}${largeName}${rest === 0 ? '' : `${rest}${smallName}`}`;
 }
 
-const unitMs: Readonly<Record<string, number>> = { ...goUnitMs, d: 86_400_000 };
+const unitMs: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  μs: 1e-3,
+  ms: 1,
+  s: 1000,
+  m: minute * 1000,
+  h: hour * 1000,
+  d: day * 1000,
+};
+const term = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
 
-/** In Go's units and days; a bare number means seconds. Undefined: it is no duration. */
+/** Adds up the terms of `1h30m`, in milliseconds. It skips other text: the caller checks the syntax of its dialect. */
+export function sumDurationMs(text: string): number {
+  return [...text.matchAll(term)].reduce(
+    (sum, [, amount, unit = '']) => sum + Number(amount) * (unitMs[unit] ?? 0),
+    0,
+  );
+}
+
+function isTerms(text: string): boolean {
+  return text !== '' && text.replace(term, '') === '';
+}
+
+/** Parses Go's syntax without a sign: no days, and only 0 needs no unit. Undefined for anything else. */
+export function goDurationMs(text: string): number | undefined {
+  return text === '0' || (isTerms(text) && !text.includes('d')) ? sumDurationMs(text) : undefined;
+}
+
+/** Parses Go's units and days; a bare number means seconds. Undefined for anything else. */
 export function durationMs(text: string): number | undefined {
   if (/^\d+$/.test(text)) return Number(text) * 1000;
-  const parts = [...text.matchAll(/(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g)];
-  if (parts.length === 0 || parts.map(([part]) => part).join('') !== text) return undefined;
-  return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (unitMs[unit ?? ''] ?? 0), 0);
+  return isTerms(text) ? sumDurationMs(text) : undefined;
 }
 
 /** What is wrong with it, or undefined. */

@@ -3,7 +3,6 @@
  * compares ranges need not ask which they are of, and no range of one family ever meets one of the other.
  */
 import { isIP } from 'node:net';
-import { ApiError } from '../api/meta/api-error.ts';
 
 export type Family = 4 | 6;
 
@@ -93,21 +92,18 @@ export function rangeFamily({ base }: AddressRange): Family {
   return base >= firstIpv4 ? 4 : 6;
 }
 
-/** `10.96.0.0/16`, `fd96::/112`. Throws ApiError BadRequest. */
+/** `10.96.0.0/16`, `fd96::/112`. Throws for invalid text. */
 export function parseRange(cidr: string): AddressRange {
   const range = networkOf(cidr);
   if (range && addressNumber(cidr.split('/')[0] ?? '') === range.base) return range;
-  throw new ApiError(
-    'BadRequest',
-    `${JSON.stringify(cidr)} is not a range of addresses such as 10.96.0.0/16 or fd96::/112`,
-  );
+  throw new Error(`${JSON.stringify(cidr)} is not a range of addresses such as 10.96.0.0/16 or fd96::/112`);
 }
 
-/** `10.96.0.0/16`, or one of each family, `10.96.0.0/16,fd96::/112`; the first is that of who asks for no family. Throws ApiError BadRequest. */
+/** `10.96.0.0/16`, or one of each family, `10.96.0.0/16,fd96::/112`; the first is that of who asks for no family. Throws for invalid text. */
 export function parseRanges(text: string): AddressRange[] {
   const ranges = text.split(',').map((each) => parseRange(each.trim()));
   if (new Set(ranges.map(rangeFamily)).size === ranges.length) return ranges;
-  throw new ApiError('BadRequest', `${JSON.stringify(text)} has two ranges of one family`);
+  throw new Error(`${JSON.stringify(text)} has two ranges of one family`);
 }
 
 /** The range that an address is in: `10.0.0.7/24` is in 10.0.0.0/24. Undefined for what is no address with a number of bits. */

@@ -5,8 +5,8 @@
  *
  * Invariant: at most one turn runs at a time, and after `stop()` resolves no turn runs.
  */
-import { ApiError } from '../api/meta/api-error.ts';
 import { type Clock, systemClock } from './clock.ts';
+import { ExpectedError } from './errors.ts';
 import type { Logger } from './logger.ts';
 import { type Random, systemRandom } from './random.ts';
 
@@ -114,10 +114,10 @@ export class Loop {
 
 /** How long the other side asked us to stay away (Retry-After). */
 export function askedPauseMs(error: unknown): number {
-  return error instanceof ApiError ? (error.details.retryAfterSeconds ?? 0) * 1000 : 0;
+  return error instanceof ExpectedError ? error.retryAfterMs : 0;
 }
 
-/** An ApiError says all in a line; of anything else the stack is wanted too. */
+/** Only an unexpected error is logged with its stack. */
 function describeError(error: unknown): object {
-  return error instanceof ApiError ? { reason: error.reason, problem: error.message } : { err: error };
+  return error instanceof ExpectedError ? { reason: error.reason, problem: error.message } : { err: error };
 }

@@ -1,5 +1,5 @@
 /** How a component's process begins and ends; shared by the `main.ts` of controllers, scheduler and node agent. */
-import { messageOf } from '../api/meta/api-error.ts';
+import { messageOf } from './errors.ts';
 
 /** Resolves when the process is asked to end. */
 export function terminated(): Promise<void> {

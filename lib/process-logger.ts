@@ -4,7 +4,7 @@
  */
 import { fstatSync, writeSync } from 'node:fs';
 import { type DestinationStream, type Logger, pino } from 'pino';
-import { messageOf } from '../api/meta/api-error.ts';
+import { messageOf } from './errors.ts';
 import { ignore } from './logger.ts';
 
 export function processLogger(name: string, fd = 1): Logger {

@@ -3,7 +3,6 @@
  * where it has one. Redirects are answers like others; an answer has its time and its size.
  */
 import { request } from 'node:https';
-import { ApiError } from '../api/meta/api-error.ts';
 
 const maxAnswerBytes = 1024 * 1024;
 const defaultTimeoutMs = 10_000;
@@ -14,6 +13,9 @@ interface FetchOptions {
   body?: unknown;
   signal?: AbortSignal | null | undefined;
 }
+
+/** The provider could not be reached, or its response was late, incomplete or too large. */
+export class ProviderUnavailableError extends Error {}
 
 export type ProviderFetch = (url: string, options?: FetchOptions) => Promise<Response>;
 
@@ -28,7 +30,7 @@ export function providerFetch({
   return (url, { method = 'GET', headers, body, signal } = {}) =>
     new Promise((resolve, reject) => {
       const refuse = (why: string): void =>
-        reject(new ApiError('ServiceUnavailable', `${new URL(url).origin} ${why}`));
+        reject(new ProviderUnavailableError(`${new URL(url).origin} ${why}`));
       const timeout = AbortSignal.timeout(timeoutMs);
       const outgoing = request(url, {
         method,

@@ -2,8 +2,8 @@
  * What the SDK logs to unless it is told otherwise: a line on stderr for each warning and error, so that a controller
  * which fails is not silent. Give `silentLogger`, `console` or pino for anything else.
  */
-import { ApiError } from '../api/meta/api-error.ts';
 import { systemClock } from './clock.ts';
+import { ExpectedError } from './errors.ts';
 import { ignore, type Logger } from './logger.ts';
 
 export const stderrLogger: Logger = {
@@ -20,7 +20,7 @@ function write(level: string, fields: object, message: string): void {
 }
 
 function textOf(value: unknown): string {
-  if (value instanceof ApiError) return JSON.stringify(`${value.reason}: ${value.message}`);
+  if (value instanceof ExpectedError) return JSON.stringify(`${value.reason}: ${value.message}`);
   if (value instanceof Error) return value.stack ?? String(value);
   return typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }

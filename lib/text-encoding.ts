@@ -1,15 +1,14 @@
 /** Bytes of a text file to text, in the encodings that people's editors and shells write: UTF-8, and UTF-16 of PowerShell. */
 import { isUtf8 } from 'node:buffer';
-import { ApiError } from '../api/meta/api-error.ts';
 
-/** Without its byte order mark. Throws ApiError BadRequest that says where the text is none. */
+/** Without its byte order mark. Throws an Error that says where the text is none. */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
     const where = encoding === 'utf-8' ? ` (line ${firstWrongLine(bytes)})` : '';
-    throw new ApiError('BadRequest', `is not ${encoding.toUpperCase()} text${where}: save it as UTF-8`);
+    throw new Error(`is not ${encoding.toUpperCase()} text${where}: save it as UTF-8`);
   }
 }
 

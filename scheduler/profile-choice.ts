@@ -9,7 +9,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { ApiError, messageOf } from '../api/meta/api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
+import { messageOf } from '../lib/errors.ts';
 import { type RatioOptions, requestedToCapacityRatio } from './core/plugins/requested-to-capacity-ratio.ts';
 import { type PluginEntry, Profile, pluginSets } from './core/profile.ts';
 import { loadUserPlugins, type UserPlugins } from './user-plugins/load-plugins.ts';

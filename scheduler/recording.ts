@@ -4,7 +4,8 @@
  *
  * JSON lines: the profile, then `[milliseconds, method, …arguments]`; of `decide` the last is what it placed.
  */
-import { ApiError, messageOf } from '../api/meta/api-error.ts';
+import { ApiError } from '../api/meta/api-error.ts';
+import { messageOf } from '../lib/errors.ts';
 import type { Batch } from './batch.ts';
 import type { Profile } from './core/profile.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from './scheduler-core.ts';

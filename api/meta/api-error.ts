@@ -6,6 +6,7 @@
  * ever matches on message text. Reasons with a Kubernetes counterpart carry Kubernetes' word, so that
  * kubectl and client libraries treat them as they treat their own.
  */
+import { ExpectedError, messageOf } from '../../lib/errors.ts';
 
 interface ReasonRow {
   /** HTTP status code. */
@@ -112,7 +113,7 @@ export interface Status {
   code: number;
 }
 
-export class ApiError extends Error {
+export class ApiError extends ExpectedError {
   readonly reason: Reason;
   readonly details: ErrorDetails;
 
@@ -129,6 +130,10 @@ export class ApiError extends Error {
 
   get retryable(): boolean {
     return reasons[this.reason].retryable;
+  }
+
+  get retryAfterMs(): number {
+    return (this.details.retryAfterSeconds ?? 0) * 1000;
   }
 
   toStatus(): Status {
@@ -174,12 +179,4 @@ function isReason(word: string | undefined): word is Reason {
 function reasonOfCode(code: number): Reason {
   const match = (Object.keys(reasons) as Reason[]).find((reason) => reasons[reason].status === code);
   return match ?? (code >= 500 ? 'InternalError' : 'BadRequest');
-}
-
-/** What a caught value says: anything can be thrown. */
-export function messageOf(error: unknown): string {
-  // Of a host with several addresses, for instance: it says nothing itself.
-  if (error instanceof AggregateError && error.message === '')
-    return [...new Set(error.errors.map(messageOf))].join('; ');
-  return error instanceof Error ? error.message : String(error);
 }

@@ -2,6 +2,8 @@
  * Values in the query of a request, read as Kubernetes' API server reads them: every client's spelling of a yes, a
  * number or a duration means the same here, to the API server and to node agents. Pure.
  */
+
+import { goDurationMs } from '../../lib/duration.ts';
 import { ApiError } from './api-error.ts';
 
 /** Every value but `0` and `false` is a yes, also none at all (`?watch`); `absent` is for a name that is not there. */
@@ -27,35 +29,13 @@ export function countOf(query: URLSearchParams, name: string, least = 0): number
   return number;
 }
 
-/** Go's units. */
-export const unitMs: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g;
-const whole = new RegExp(`^(?:${part.source})+$`);
-
-/** A duration as Go writes it (`1m30s`), in milliseconds. Undefined when `text` is none, or one below 0. */
-export function parseDurationMs(text: string): number | undefined {
-  if (text === '0') return 0;
-  if (!whole.test(text)) return undefined;
-  const parts = [...text.matchAll(part)];
-  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * unitMs[unit ?? '']!, 0);
-}
-
 /** `1m30s`, in milliseconds; a number without a unit is in seconds. Undefined when it is absent or empty; throws ApiError BadRequest. */
 export function durationMsOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;
   const [sign, amount] = text.startsWith('-') ? [-1, text.slice(1)] : [1, text.replace(/^\+/, '')];
   if (/^\d+$/.test(amount)) return sign * Number(amount) * 1000;
-  const ms = parseDurationMs(amount);
+  const ms = goDurationMs(amount);
   if (ms === undefined) throw badParameter(name, text, 'must be a duration such as 30s or 1m30s');
   return sign * ms;
 }

@@ -3,7 +3,8 @@
  * request left this process, never by text (etcd3's own error classes are chosen by text).
  */
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { ApiError, messageOf, type Reason } from '../meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { ApiError, type Reason } from '../meta/api-error.ts';
 
 /** What an interceptor saw of one call. */
 export interface CallRecord {

@@ -8,7 +8,7 @@ import {
 } from '../../api/kinds/access/revocations.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import {
   certificatesIn,
   commonNameOf,
@@ -21,6 +21,7 @@ import { readKubeconfig } from '../../client/access/kubeconfig.ts';
 import { material } from '../../client/access/kubeconfig-user.ts';
 import type { Client } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';

@@ -1,6 +1,6 @@
 /** `gantry key …`: the keys that the cluster's Secrets are encrypted with. Only `key save` shows any, and only to a file. */
 import { readFile, writeFile } from 'node:fs/promises';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';

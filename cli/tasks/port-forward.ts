@@ -1,7 +1,8 @@
 /** `gantry port-forward`: ports of this machine that lead to ports of a task or a service, until Ctrl-C. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';

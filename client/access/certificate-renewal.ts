@@ -3,9 +3,9 @@
  * reads them anew. A certificate that has ended cannot ask for the next one.
  */
 import { readFile } from 'node:fs/promises';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../client.ts';

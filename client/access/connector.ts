@@ -6,9 +6,10 @@ import { readFile } from 'node:fs/promises';
 import type { Agent as HttpAgent } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 

@@ -3,7 +3,8 @@
  * certificate. The messages are those of client.authentication.k8s.io.
  */
 import { isatty } from 'node:tty';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 
 export const loginVersions = ['client.authentication.k8s.io/v1', 'client.authentication.k8s.io/v1beta1'];
 

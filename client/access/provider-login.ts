@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Configuration, TokenEndpointResponse } from 'openid-client';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { providerFetch } from '../../lib/provider-fetch.ts';
+import { ProviderUnavailableError, providerFetch } from '../../lib/provider-fetch.ts';
 import type { Client } from '../client.ts';
 
 type Discovered = [typeof import('openid-client'), Configuration];
@@ -185,7 +185,7 @@ async function explained<T>({ url }: Provider, act: () => Promise<T>): Promise<T
   } catch (error) {
     const { error_description: said, message } = error as Error & { error_description?: string };
     const { cause } = error as Error;
-    const why = said ?? (cause instanceof ApiError ? cause.message : message);
+    const why = said ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
     throw new ApiError('Unauthorized', `no login with ${url}: ${why}`, {}, error);
   }
 }

@@ -4,8 +4,9 @@
  */
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import type { SchedulerCall, SchedulerEvent } from '../mesos/messages.ts';
 import { RecordReader } from '../mesos/record-io.ts';

@@ -4,9 +4,10 @@
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 
 /** A kept connection had died before a request that only reads got its answer: safe to send again. */
 export class DeadConnection extends ApiError {}

@@ -1,7 +1,8 @@
 /** The Secrets of type `kubernetes.io/service-account-token` that this cluster filled in: rotations update them. */
 import { Secret } from '../../api/kinds/resources.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { RotationContext } from './rotation-progress.ts';
 
 /** `data` is a merge patch; without a token, the API server issues a new one. Gives `namespace/name` of those changed. */

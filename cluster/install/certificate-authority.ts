@@ -2,9 +2,10 @@
 import { readFile } from 'node:fs/promises';
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { settingsIn } from '../../controllers/certificates/settings.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { ServerFlags } from '../options.ts';
 
 type Flags = Pick<ServerFlags, 'acmeDirectory' | 'acmeEmail' | 'acmeAgreeToTerms' | 'acmeCaFile'>;

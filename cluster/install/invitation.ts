@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-token.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -15,6 +15,7 @@ import { authorityAt, firstContact, serverUrlOf } from '../../client/access/firs
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { usualClusterName } from './cluster-name.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { removedError } from './saved-members.ts';

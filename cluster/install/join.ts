@@ -5,11 +5,12 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { type JoinToken, readJoinToken } from '../../api/meta/certificates/join-token.ts';
 import { serverUrlOf } from '../../client/access/first-contact.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { writeJson } from '../local/cluster-home.ts';

@@ -7,13 +7,14 @@ import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
 import {

@@ -2,10 +2,11 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { recoveryAdvice } from '../../api/kinds/control-plane/control-plane.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { diskShortage } from '../../api/store/etcd-disk.ts';
 import { hasQuorum, membersOf } from '../../api/store/etcd-members.ts';
 import type { Client } from '../../client/client.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { updatePeerUrl } from '../etcd/membership.ts';
 import { addressIn, endpointsInUrl, localEndpoint, storeUrl } from '../etcd/store-member.ts';
 import { PartFailure } from '../readiness.ts';

@@ -13,13 +13,14 @@ import { cp, open, readdir, rename, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { noteKey, readMoveNote } from '../../api/store/continued-store.ts';
 import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
 import {

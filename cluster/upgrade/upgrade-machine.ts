@@ -7,12 +7,13 @@
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { Node } from '../../api/kinds/resources.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/release-requests.ts';
 import { installPackages } from '../host/machine.ts';
 import { isAlive, signal } from '../host/process-identity.ts';

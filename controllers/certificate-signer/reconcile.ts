@@ -6,9 +6,10 @@ import { gantrySigners, whyNotSigned } from '../../api/kinds/certificates/signer
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { endOf, issue, type ParsedRequest, parseRequest, type Signing } from './authority.ts';
 import { endOfRequestMs, isToBeSigned, secondsOf } from './decide.ts';

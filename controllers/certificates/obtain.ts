@@ -1,7 +1,7 @@
 /** Has an ACME authority sign for hosts: what can be seen to beforehand first, as authorities count what fails. */
 import { challengeAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Accounts } from './account.ts';
 import { type Challenge, obtainByOrder, type Prover } from './acme/order.ts';
 import { Refusal } from './acme/refusal.ts';

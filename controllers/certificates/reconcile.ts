@@ -6,10 +6,11 @@
  */
 import { acmeRecord, certificateStatusAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, IngressClass, Secret, Task } from '../../api/kinds/resources.ts';
-import { messageOf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { keyOf, splitKey, timestamp } from '../../api/meta/object-meta.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { tlsData } from '../certificate-signer/cluster-authority.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { isAutomatic, secretsOf, servedIngresses } from '../ingress/decide-routes.ts';

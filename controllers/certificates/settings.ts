@@ -1,8 +1,8 @@
 /** Where certificates come from, as the operator has written it into the ConfigMap `gantry-acme`. Nothing is asked before somebody has. Pure. */
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ConfigMap } from '../../api/kinds/resources.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { certificatesIn, readCertificate } from '../../api/meta/certificates/certificate.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ChallengeType } from './acme/order.ts';
 

@@ -4,7 +4,7 @@ import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { BatchCronJob, BatchJob, CronJob, Job, type Resource } from '../../api/kinds/resources.ts';
 import { batchJobDraft } from '../../api/kinds/workloads/batch-job-draft.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import {
@@ -14,6 +14,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
 import { type CronDecision, decideCron, jobNameAt, type Scheduled, type Started } from './decide.ts';

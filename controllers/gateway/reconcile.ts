@@ -27,11 +27,12 @@ import {
 import { gatewayAnnotation, gatewayLabel } from '../../api/kinds/services/gateway-proxies.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';

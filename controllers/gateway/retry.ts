@@ -2,7 +2,8 @@
  * `retry` of an HTTPRoute's rule as HAProxy can do it, and what of a rule is passed over. The API keeps these fields as they were
  * written, so nothing is taken for granted. Pure.
  */
-import { durationMs } from '../../api/kinds/gateways/duration.ts';
+
+import { sumDurationMs } from '../../lib/duration.ts';
 import type { Retry } from '../ingress/routes.ts';
 
 /** HAProxy tries again after no others. */
@@ -42,7 +43,7 @@ export function retryOf(rule: Written): { retry?: Retry; passedOver: string[] } 
   if (Object.keys(unknown).length > 0)
     passedOver.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
   const { request = '0s', backendRequest = '0s' } = rule.timeouts ?? {};
-  const [allMs, eachMs] = [durationMs(request), durationMs(backendRequest)];
+  const [allMs, eachMs] = [sumDurationMs(request), sumDurationMs(backendRequest)];
   // HAProxy has no limit for all attempts together.
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)

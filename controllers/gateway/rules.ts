@@ -1,7 +1,7 @@
 /** Rules of HTTPRoutes and GRPCRoutes in one form: which requests, and what is done with them. Pure. */
-import { durationMs } from '../../api/kinds/gateways/duration.ts';
 import type { HeaderModifier, HttpFilter, PathModifier } from '../../api/kinds/gateways/route-filters.ts';
 import type { GRPCRoute, HTTPRoute } from '../../api/kinds/resources.ts';
+import { sumDurationMs } from '../../lib/duration.ts';
 import type {
   Changes,
   Copies,
@@ -177,7 +177,7 @@ function planOf(rule: AnyRule, place: Place): Plan {
   const filters = (rule.filters ?? []) as Filters;
   const timeouts = 'timeouts' in rule ? Object.values(rule.timeouts ?? {}) : [];
   // 0s is for ever.
-  const limits = timeouts.flatMap((written) => (written ? durationMs(written) || dayMs : []));
+  const limits = timeouts.flatMap((written) => (written ? sumDurationMs(written) || dayMs : []));
   return {
     ...(Object.keys(match.when).length > 0 ? { when: match.when } : {}),
     ...(limits.length > 0 ? { timeoutMs: Math.min(...limits) } : {}),

@@ -12,10 +12,11 @@ import type {
 import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import { ApiError, asApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { isWithin, type Measured, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
 import type { Failure, Proposal } from './recommend.ts';
 import { kindOf, type Scale } from './target.ts';

@@ -10,7 +10,6 @@ import {
   type Resource,
   Task,
 } from '../../api/kinds/resources.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import {
@@ -20,6 +19,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { autoscalerStatus, withConditions } from './autoscaler-status.ts';
 import { Histories } from './histories.ts';

@@ -7,10 +7,11 @@
 import type { MetricIdentifier } from '../../api/kinds/autoscaling/metrics.ts';
 import type { JobScale } from '../../api/kinds/jobs/job-scale.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { findMetric, parseExposition, type ToldMetric } from './exposition.ts';
 import type { PodValues } from './metrics.ts';

@@ -19,11 +19,12 @@ import {
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
 import { decideRoutes, servedIngresses, type World } from './decide-routes.ts';

@@ -5,9 +5,10 @@
  * that happened before shows as AlreadyExists; deletions name the uid they mean.
  */
 import { Job, type Resource, Task } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../client/client.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { Events } from '../workloads/told-owner.ts';
 import { jobFor } from './canary.ts';

@@ -1,5 +1,6 @@
 /** Addresses that services of type LoadBalancer may have, as an operator writes them down. */
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import {
   type AddressRange,
   addressText,

@@ -17,11 +17,12 @@ import {
   released,
 } from '../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { isRefusal } from '../ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';

@@ -1,5 +1,6 @@
 /** The ranges that nodes get their parts of, as the flags of the controllers say them. */
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type AddressRange, parseRanges, rangeBits, rangeFamily } from '../../lib/ip-address.ts';
 
 /** Of one family. */

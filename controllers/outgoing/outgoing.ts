@@ -15,9 +15,11 @@ import {
 } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Caches } from '../../client/controller.ts';
 import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
@@ -52,7 +54,12 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
   return {
     targetOf: (host, port) => {
       const target = serviceTarget({ host, port }, { namespace, cache });
-      (target?.isDeclared ? ofTasks : guardOf(target?.port ?? port)).check(target?.address ?? host);
+      const guard = target?.isDeclared ? ofTasks : guardOf(target?.port ?? port);
+      try {
+        guard.check(target?.address ?? host);
+      } catch (error) {
+        throw new ApiError('Forbidden', messageOf(error));
+      }
       return target;
     },
     lookupFor: (port) => guardOf(port).lookup,

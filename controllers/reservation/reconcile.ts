@@ -5,7 +5,7 @@ import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { isDaily, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
@@ -16,6 +16,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 import { decideReservation, withRefusal } from './decide.ts';

@@ -10,10 +10,10 @@ import {
   type Resource,
   StatefulSet,
 } from '../../api/kinds/resources.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import { isQuantity } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 
 export const workloads: readonly Resource<KubeObject>[] = [Deployment, ReplicaSet, StatefulSet, DaemonSet];
 

@@ -1,8 +1,9 @@
 /** Carries out what decide.ts wants of running tasks. Each write stands on its own: what is left over, the next turn does. */
 import { type Job, Task } from '../../api/kinds/resources.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { evictTask } from '../../client/evict-task.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Events } from '../workloads/told-owner.ts';
 import type { Resize, SizingPlan } from './decide.ts';
 

@@ -4,10 +4,11 @@ import { workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { WorkflowStep } from '../../api/kinds/jobs/workflow.ts';
 import { Job, Workflow } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext, type Result } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { decideWorkflow, jobNameOf } from './decide.ts';
 

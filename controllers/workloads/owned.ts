@@ -1,9 +1,10 @@
 /** Writes of what belongs to a workload of Kubernetes: its job, and what else it makes. */
 import { Job, type Resource } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { jobNamesOf, podHashLabel, revisionLabel } from './job-of.ts';
 

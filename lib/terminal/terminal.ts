@@ -3,7 +3,11 @@
  * task. Everything else of the CLI writes text through `Output`.
  */
 import type { Readable, Writable } from 'node:stream';
-import type { TerminalSize } from '../../api/meta/streams/stream-channels.ts';
+
+export interface TerminalSize {
+  columns: number;
+  rows: number;
+}
 
 export interface Terminal {
   /** What is typed or piped in, from the first read on. */

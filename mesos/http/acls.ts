@@ -1,5 +1,6 @@
 /** Which principals may use which roles, in Mesos' format of ACLs: the first rule that is about the request decides. */
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 
 /** Whether a framework of this principal may have offers for the role. */
 export type RoleAccess = (principal: string | undefined, role: string) => boolean;

@@ -3,9 +3,10 @@
  * What comes of it is told on the scheduler's stream of events, so the answer says only that the call was understood.
  */
 import { randomUUID } from 'node:crypto';
-import { asApiError, messageOf } from '../../api/meta/api-error.ts';
+import { asApiError } from '../../api/meta/api-error.ts';
 import type { SchedulerCall, SchedulerEvent } from '../../client/mesos/messages.ts';
 import { decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Master } from '../master/master.ts';
 import type { Session } from '../master/session.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';

@@ -8,7 +8,8 @@ import {
 } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';
 
 export interface ServerOptions {

@@ -1,10 +1,11 @@
 /** What each call of a scheduler does. Session says which may run beside each other; their answers are out already. */
 import { Task } from '../../api/kinds/resources.ts';
-import { type ApiError, hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { Filters, Operation, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { acceptOffers } from '../launching/accepted-offers.ts';
 import type { Launcher } from '../launching/launcher.ts';

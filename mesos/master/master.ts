@@ -4,10 +4,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { Framework, Task } from '../../api/kinds/resources.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { MasterInfo, SchedulerCall } from '../../client/mesos/messages.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Random } from '../../lib/random.ts';

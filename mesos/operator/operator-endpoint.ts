@@ -1,7 +1,7 @@
 /** `POST /api/v1`: what operators and their tools ask, in JSON or protobuf. */
-import { messageOf } from '../../api/meta/api-error.ts';
 import { parseMesosJson } from '../../client/mesos/json.ts';
 import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
 import { acceptedCoding, codingOf } from '../http/media-type.ts';
 import { answerCall, type OperatorCall } from './calls.ts';

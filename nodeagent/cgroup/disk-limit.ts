@@ -1,7 +1,7 @@
 /** How fast a container may read from the node's disk and write to it: of its own group, as runtimes keep no such limits. */
 import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';

@@ -4,6 +4,7 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
+import { sumDurationMs } from '../../lib/duration.ts';
 
 export const signals = [
   'memory.available',
@@ -93,13 +94,8 @@ function amount(word: string): Amount | undefined {
   return isQuantity(word) ? { units: wholeUnits(word) } : undefined;
 }
 
-const unitsMs: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000 };
-
 /** `90s`, `1m30s`. */
 function milliseconds(word: string): number | undefined {
   if (!/^(?:\d{1,6}[smh])+$/.test(word)) return undefined;
-  return [...word.matchAll(/(\d+)([smh])/g)].reduce(
-    (sum, [, count, unit = 's']) => sum + Number(count) * (unitsMs[unit] ?? 0),
-    0,
-  );
+  return sumDurationMs(word);
 }

@@ -6,10 +6,10 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { messageOf } from '../../api/meta/api-error.ts';
 import type { ExecutorCall, ExecutorEvent } from '../../client/mesos/messages.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { Coding } from '../../client/mesos/wire.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type Caller, callProblem } from './call-checks.ts';
 import type { Endpoint } from './endpoint.ts';
 

@@ -9,9 +9,10 @@
 import { randomBytes } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { ExecutorCall, TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { type Action, decideNode } from '../decide-node.ts';

@@ -4,7 +4,7 @@ import { copyFile, rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { ReadableStream } from 'node:stream/web';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 
 /**
  * `own`: a word of this process alone, where others may fetch to the same path. Throws an Error that says what could not be

@@ -1,8 +1,8 @@
 /** The program `gantry-fetch`, which nodes have for containers without an image. Why it fails is its last word, too. */
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { fetchFiles } from './fetch-files.ts';
 import { cachedCopy } from './file-cache.ts';
 import { fileWishes } from './file-wish.ts';

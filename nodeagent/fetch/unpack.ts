@@ -3,7 +3,7 @@ import { createWriteStream } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { extractEntries, extractTar } from '../../lib/tar/extract.ts';
 import { plainBytes } from '../images/compression.ts';
 import { readZip } from './zip-reader.ts';

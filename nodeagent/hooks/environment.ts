@@ -3,7 +3,7 @@ import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { executorVariables } from '../executors/executor-environment.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';

@@ -1,5 +1,6 @@
 /** For an executor: where it finds this agent, which its environment names. */
-import { messageOf } from '../../api/meta/api-error.ts';
+
+import { messageOf } from '../../lib/errors.ts';
 import type { StartHook } from './hook.ts';
 
 export const executorHook: StartHook = async ({ node, record }) => {

@@ -4,7 +4,7 @@
  * anything there but by fetching it. After the volumes and the directories of the node.
  */
 import { join } from 'node:path';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { StartHook } from './hook.ts';
 import { isPlainProcess } from './hook.ts';
 

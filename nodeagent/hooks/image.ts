@@ -1,7 +1,7 @@
 /** The image: its files and its configuration, pulled if need be. No image: the host's own files. */
 
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Credential } from '../images/registry/credentials.ts';
 import { dockerConfigKeys, loginsInSecret } from '../images/registry/docker-config.ts';
 import type { Start, StartHook } from './hook.ts';

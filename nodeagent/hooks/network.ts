@@ -1,6 +1,6 @@
 /** The network: the node's, or one of the task's own, made with its first container and shared by all of them. */
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { userRangeOf } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 

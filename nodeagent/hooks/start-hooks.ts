@@ -5,7 +5,7 @@
  * Invariant: a hook may be killed at any point and run again; what it made, the task runner or the driver removes.
  */
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { ContainerSpec } from '../runtime/runtime.ts';
 import { argumentsHook } from './arguments.ts';
 import { cgroupHook } from './cgroup.ts';

@@ -2,9 +2,9 @@
 import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import { isRelativePath } from '../../api/meta/names.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
 import { endingUserOf } from '../volumes/claim-users.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';

@@ -11,7 +11,7 @@
  * What a packet costs does not depend on how many tasks there are. The table stays when the agent ends.
  */
 import { readFileSync } from 'node:fs';
-import { messageOf } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';

@@ -1,7 +1,8 @@
 /** Which driver can work on this machine, tried rather than guessed, and why, in plain words. */
 import { access, constants, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type Cgroups, detectCgroups } from '../cgroup/cgroups.ts';
 import { tryCommand } from '../command.ts';
 import { idMappingProblem } from '../runtime/oci/id-mapping.ts';

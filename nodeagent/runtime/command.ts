@@ -1,6 +1,6 @@
 /** What runs in a container for somebody who is there: one more command, or the container itself, attached to. */
 import type { Readable, Writable } from 'node:stream';
-import type { TerminalSize } from '../../api/meta/streams/stream-channels.ts';
+import type { TerminalSize } from '../../lib/terminal/terminal.ts';
 
 export interface ExecEnd {
   exitCode: number;

@@ -7,8 +7,8 @@
  * Invariant: the container never waits for who is attached, and goes on when he leaves.
  */
 import { PassThrough, type Readable, type Writable } from 'node:stream';
-import type { TerminalSize } from '../../api/meta/streams/stream-channels.ts';
 import type { Clock } from '../../lib/clock.ts';
+import type { TerminalSize } from '../../lib/terminal/terminal.ts';
 import type { LogEntry } from '../logs/log-lines.ts';
 import { followLog, type LogSource, type OpenLog, openNewestLog } from '../logs/log-reader.ts';
 import type { Attachment, Command, ExecEnd } from '../runtime/command.ts';

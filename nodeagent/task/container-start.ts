@@ -6,9 +6,9 @@
  * everything again.
  */
 import { stopSignal } from '../../api/kinds/tasks/linux-names.ts';
-import { messageOf } from '../../api/meta/api-error.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import type { Postponement, Start } from '../hooks/hook.ts';
 import { prepare } from '../hooks/start-hooks.ts';

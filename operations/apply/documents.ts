@@ -19,6 +19,7 @@ import {
 } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isTextElsewhere, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';
 
@@ -54,7 +55,7 @@ function decoded(bytes: Uint8Array, file: string): string {
   try {
     return decodeText(bytes);
   } catch (error) {
-    throw error instanceof ApiError ? new ApiError(error.reason, `${file}: ${error.message}`) : error;
+    throw new ApiError('BadRequest', `${file}: ${messageOf(error)}`);
   }
 }
 

@@ -5,11 +5,12 @@
 import { isLeaving, placeKeyOf, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
-import { hasReason, messageOf } from '../../api/meta/api-error.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';

@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import {

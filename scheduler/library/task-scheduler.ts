@@ -5,10 +5,11 @@
  *
  * What it has assigned counts as running until it hears that it ended. It starts nothing and asks nobody.
  */
-import { ApiError, messageOf } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { Offer } from '../../client/framework/offer.ts';
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Batch } from '../batch.ts';
 import { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';

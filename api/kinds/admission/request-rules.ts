@@ -3,7 +3,8 @@
  * for webhooks and for policies.
  */
 import type { Static } from 'typebox';
-import { type Cause, causeIf, messageOf } from '../../meta/api-error.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { type CelTerms, compileCel } from '../custom/cel-program.ts';
 import { closedObject, labelSelectorShape, list, oneOf, optional, text, withDefault } from '../shapes.ts';

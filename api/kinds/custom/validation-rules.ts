@@ -5,7 +5,9 @@
  *
  * Invariant: the rules of a schema together do at most `maxCost` steps on one object.
  */
-import { type Cause, messageOf } from '../../meta/api-error.ts';
+
+import { messageOf } from '../../../lib/errors.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import { type CelProgram, type CelTerms, compileCel, optionalOf, type ValueSize } from './cel-program.ts';
 import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';

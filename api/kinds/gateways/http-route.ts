@@ -1,10 +1,10 @@
 /** HTTPRoute (gateway.networking.k8s.io/v1): which requests go to which Services. */
 import type { Static } from 'typebox';
+import { sumDurationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, kept, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
-import { durationMs } from './duration.ts';
 import {
   backendFields,
   commonRouteFields,
@@ -184,8 +184,8 @@ function ruleCauses({ matches, filters = [], backendRefs = [], timeouts }: HttpR
     ),
     ...causeIf(
       `${field}.timeouts`,
-      durationMs(request) > 0 &&
-        durationMs(backendRequest) > durationMs(request) &&
+      sumDurationMs(request) > 0 &&
+        sumDurationMs(backendRequest) > sumDurationMs(request) &&
         'backendRequest timeout cannot be longer than request timeout',
     ),
   ];

@@ -4,6 +4,7 @@
  * so many minutes or hours goes on as before.
  */
 import { Cron } from 'croner';
+import { sumDurationMs } from '../../../lib/duration.ts';
 import { Memo } from '../../../lib/memo.ts';
 
 export interface Schedule {
@@ -60,15 +61,11 @@ export function timeZoneProblem(timeZone: string): string | undefined {
   }
 }
 
-const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
-
 /** Of `@every`, a minute at least: jobs are named after theirs. */
 function intervalOf({ schedule }: Schedule): number | undefined {
   const [, written] = /^@every\s+((?:\d+(?:\.\d*)?(?:ms|[hms]))+)$/.exec(schedule) ?? [];
   if (written === undefined) return undefined;
-  const parts = [...written.matchAll(/([\d.]+)(ms|[hms])/g)];
-  const sumMs = parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (unitMs[unit] ?? 0), 0);
-  return Math.max(60_000, Math.round(sumMs / 1000) * 1000);
+  return Math.max(60_000, Math.round(sumDurationMs(written) / 1000) * 1000);
 }
 
 /** The last moment up to `untilMs` that is a whole number of intervals after the beginning. */

@@ -3,6 +3,8 @@
  * whose first byte says the channel. CLI, API server and node agent all speak it; the API server passes
  * frames on unread. Pure.
  */
+
+import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { ApiError } from '../api-error.ts';
 
 /** Best first. v4 has no `close`: with it, standard input ends only with the stream. */
@@ -55,11 +57,6 @@ export function decodeFrame(message: Buffer, isBinary: boolean): Frame {
 
 export function closeFrame(number: number): Buffer {
   return encodeFrame(channel.close, Uint8Array.of(number));
-}
-
-export interface TerminalSize {
-  columns: number;
-  rows: number;
 }
 
 const maxCells = 10_000;

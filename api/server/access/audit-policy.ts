@@ -3,9 +3,10 @@
  * much detail. The first rule that matches a request decides.
  */
 import { Type } from 'typebox';
+import { messageOf } from '../../../lib/errors.ts';
 import { names } from '../../kinds/names.ts';
 import { closedObject, flag, oneOf, optional, text } from '../../kinds/shapes.ts';
-import { ApiError, type Cause, causeIf, messageOf } from '../../meta/api-error.ts';
+import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { RequestPath, ResourcePath } from '../http/request-path.ts';

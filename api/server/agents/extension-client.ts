@@ -9,10 +9,10 @@ import { Agent, request as httpsRequest, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import { names } from '../../kinds/names.ts';
 import type { Service } from '../../kinds/services/service.ts';
-import { messageOf } from '../../meta/api-error.ts';
 import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { PortSocket } from '../streams/port-socket.ts';

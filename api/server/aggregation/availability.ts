@@ -1,8 +1,9 @@
 /** Whether the server of an APIService answers, in the words of Kubernetes, and what it serves. */
+
+import { messageOf } from '../../../lib/errors.ts';
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
 import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
-import { messageOf } from '../../meta/api-error.ts';
 import type { NewCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';

@@ -7,7 +7,7 @@ import type { JWK } from 'jose';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { isHttpsUrl } from '../../../lib/https-url.ts';
-import { type ProviderFetch, providerFetch } from '../../../lib/provider-fetch.ts';
+import { type ProviderFetch, ProviderUnavailableError, providerFetch } from '../../../lib/provider-fetch.ts';
 import { type Problem, Refusal } from './refusal.ts';
 
 export interface AcmeOptions {
@@ -170,7 +170,11 @@ export class AcmeClient {
     if (!isHttpsUrl(url)) throw new ApiError('ServiceUnavailable', `${url} is no https URL`);
     const { signal } = this.#options;
     const headers = { 'user-agent': 'gantry', ...options.headers };
-    return this.#fetch(url, { ...options, headers, signal });
+    return this.#fetch(url, { ...options, headers, signal }).catch((error: unknown) => {
+      throw error instanceof ProviderUnavailableError
+        ? new ApiError('ServiceUnavailable', error.message)
+        : error;
+    });
   }
 
   #retryAfterMs({ headers }: Response): number | undefined {

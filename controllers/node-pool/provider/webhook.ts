@@ -7,9 +7,10 @@ import { request as secureRequest } from 'node:https';
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
-import { hasReason, messageOf } from '../../../api/meta/api-error.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { Answer } from '../machine-step.ts';
 import { type MachineRequest, maxAnswerBytes, readAnswer, wordsOf } from './request.ts';
 

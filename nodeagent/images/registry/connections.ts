@@ -11,8 +11,9 @@ import {
 } from 'node:http';
 import { Agent, request as httpsRequest } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import { ApiError, messageOf } from '../../../api/meta/api-error.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
 import { machineCertificates } from '../../../client/access/machine-certificates.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
 

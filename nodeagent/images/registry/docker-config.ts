@@ -2,7 +2,8 @@
  * Docker's configuration files (`{"auths": {"host/path": {"auth": "…"}}}`), from Secrets of type
  * kubernetes.io/dockerconfigjson and from the node's own file. Pure.
  */
-import { messageOf } from '../../../api/meta/api-error.ts';
+
+import { messageOf } from '../../../lib/errors.ts';
 import { type Credential, credentialOf, type LoginFields } from './credentials.ts';
 
 export const dockerConfigKeys: readonly string[] = ['.dockerconfigjson', '.dockercfg'];

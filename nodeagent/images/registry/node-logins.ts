@@ -5,7 +5,8 @@
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { defaultRegistry, type ImageName } from '../../../api/kinds/tasks/image-reference.ts';
-import { ApiError, messageOf } from '../../../api/meta/api-error.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';
 import { type Credential, credentialOf } from './credentials.ts';
 import { type DockerConfig, parseDockerConfig } from './docker-config.ts';

@@ -9,8 +9,9 @@
  */
 import { readFile } from 'node:fs/promises';
 import { defaultRegistry, type ImageName, isRegistryHost } from '../../../api/kinds/tasks/image-reference.ts';
-import { ApiError, messageOf } from '../../../api/meta/api-error.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
 import { didYouMean } from '../../../api/meta/field-path.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { type Credential, credentialOf } from './credentials.ts';
 
 /** How a host is spoken to. */

@@ -2,8 +2,8 @@
  * Keeps, for one IP family, the ways to the tasks of other nodes, and the rules on them, as they have to be. They stay when the agent ends: tasks run
  * on. The kernel drops a route with the link it goes over, and nobody else would make it again.
  */
-import { messageOf } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';

@@ -9,9 +9,10 @@
  */
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ApiError, hasReason, messageOf } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';

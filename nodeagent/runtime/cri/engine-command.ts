@@ -16,7 +16,8 @@ import {
   SpdyFrames,
 } from '../../../api/meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../../api/meta/streams/spdy-header-writer.ts';
-import { exitCodeOf, type TerminalSize } from '../../../api/meta/streams/stream-channels.ts';
+import { exitCodeOf } from '../../../api/meta/streams/stream-channels.ts';
+import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
 import type { AttachWish } from '../runtime.ts';
 

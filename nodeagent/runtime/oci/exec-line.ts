@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { TerminalSize } from '../../../api/meta/streams/stream-channels.ts';
+import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { Runc } from './runc.ts';
 
 export interface ExecOrder {

@@ -8,7 +8,7 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../../api/meta/api-error.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { runCommand } from '../../command.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { UserRange } from '../runtime.ts';

@@ -1,6 +1,6 @@
 /** Which filter of system calls a container gets: Gantry's own, one of the node's operator, or none. */
 import { readFile } from 'node:fs/promises';
-import { messageOf } from '../../../api/meta/api-error.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { ContainerSecurity } from '../../task/container-security.ts';
 import { handlePath, openBelow } from '../../volumes/safe-path.ts';
 import type { Refusal } from '../runtime.ts';

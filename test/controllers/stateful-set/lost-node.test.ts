@@ -1,12 +1,12 @@
 /** A StatefulSet whose node falls silent, on the real API server, with the controllers that look after nodes and pods. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, StatefulSet, type Task } from '../../../api/kinds/resources.ts';
-import { messageOf } from '../../../api/meta/api-error.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { NodeLifecycle } from '../../../controllers/node-lifecycle/node-lifecycle.ts';
 import { statefulSetController } from '../../../controllers/stateful-set/reconcile.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';
 

@@ -13,10 +13,11 @@ import {
   type JWTHeaderParameters,
 } from 'jose';
 import type { Clock } from '../../../../lib/clock.ts';
+import { messageOf } from '../../../../lib/errors.ts';
 import { isHttpsUrl } from '../../../../lib/https-url.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import { type ProviderFetch, providerFetch } from '../../../../lib/provider-fetch.ts';
-import { ApiError, messageOf } from '../../../meta/api-error.ts';
+import { ApiError } from '../../../meta/api-error.ts';
 import type { IssuerConfig } from './issuer-config.ts';
 
 const timeoutMs = 5000;

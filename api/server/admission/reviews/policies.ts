@@ -1,4 +1,6 @@
 /** ValidatingAdmissionPolicies: their rules, evaluated for each binding and each of its parameters. */
+
+import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchResources } from '../../../kinds/admission/match-resources.ts';
 import { operations } from '../../../kinds/admission/request-rules.ts';
 import {
@@ -9,7 +11,7 @@ import type { ValidatingAdmissionPolicyBinding } from '../../../kinds/admission/
 import type { CelProgram } from '../../../kinds/custom/cel-program.ts';
 import { celValue } from '../../../kinds/custom/cel-values.ts';
 import { names } from '../../../kinds/names.ts';
-import { ApiError, messageOf, type Reason } from '../../../meta/api-error.ts';
+import { ApiError, type Reason } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
 import { qualified } from '../../objects/object-lifecycle.ts';

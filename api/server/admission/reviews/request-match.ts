@@ -1,8 +1,9 @@
 /** Whether a webhook or a policy is asked about a request: its rules, its selectors and its conditions. */
+
+import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchCondition, RequestRule } from '../../../kinds/admission/request-rules.ts';
 import { type CelProgram, type CelTerms, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { names } from '../../../kinds/names.ts';
-import { messageOf } from '../../../meta/api-error.ts';
 import {
   type LabelSelector,
   type Labels,

@@ -3,13 +3,15 @@
  * their configurations' names, and once more when they want to know what later ones made of it; then those that may
  * only refuse, all at once.
  */
+
+import { messageOf } from '../../../../lib/errors.ts';
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
 } from '../../../kinds/admission/mutating-webhook-configuration.ts';
 import { conditionTerms } from '../../../kinds/admission/request-rules.ts';
 import type { Webhook } from '../../../kinds/admission/webhook.ts';
-import { ApiError, messageOf } from '../../../meta/api-error.ts';
+import { ApiError } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { forbidden } from '../../access/authorize.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';

@@ -1,8 +1,8 @@
 /** What is refused of StatefulSets, in Kubernetes' words where people know them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Job, StatefulSet } from '../../../../api/kinds/resources.ts';
-import { messageOf } from '../../../../api/meta/api-error.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
+import { messageOf } from '../../../../lib/errors.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {
