@@ -1,4 +1,7 @@
-/** An order in which who came first is served first. */
+/**
+ * Compares objects by creation time, oldest first, for first-come, first-served ordering. Ties are broken by
+ * namespace and name.
+ */
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 
 export function byAge(left: KubeObject, right: KubeObject): number {
@@ -6,6 +9,7 @@ export function byAge(left: KubeObject, right: KubeObject): number {
   const { creationTimestamp: other = '' } = right.metadata;
   if (one !== other) return one < other ? -1 : 1;
   const isOfOneNamespace = left.metadata.namespace === right.metadata.namespace;
-  // Thousands are sorted for each change, and keys are texts that have to be made.
+  // Thousands of objects are sorted on every change, so avoid building key strings where the names are
+  // enough.
   return (isOfOneNamespace ? left.metadata.name < right.metadata.name : keyOf(left) < keyOf(right)) ? -1 : 1;
 }

@@ -1,12 +1,12 @@
 /**
- * Which controllers run: `*` (all), `*,-deployment` (all but this one), `job,queue` (these alone). Where Kubernetes' own
- * kube-controller-manager looks after its kinds, Gantry's stay away from them.
+ * Selects which controllers run: `*` (all), `*,-deployment` (all except one) or `job,queue` (only these).
+ * This lets operators disable Gantry's controllers for kinds that a real kube-controller-manager manages.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 
 export type Choice = (name: string) => boolean;
 
-/** A list, as the flag `--controllers` gives it; `known` are the names there are. */
+/** Parses the value of the `--controllers` flag. `known` lists the valid controller names. */
 export function chosen(list: string, known: readonly string[]): Choice {
   const items = list.split(',').map((item) => item.trim());
   const named = items.map((item) => item.replace(/^-/, ''));
@@ -14,7 +14,7 @@ export function chosen(list: string, known: readonly string[]): Choice {
   if (unknown !== undefined)
     throw new ApiError(
       'BadRequest',
-      `--controllers: there is no '${unknown}', only ${known.join(', ')}, and * for all`,
+      `--controllers: unknown controller '${unknown}'; valid values are ${known.join(', ')}, or * for all`,
     );
   return (name) => !items.includes(`-${name}`) && (items.includes('*') || items.includes(name));
 }

@@ -1,4 +1,4 @@
-/** The custom kinds of a cluster, as the controllers that deal with every kind hold them. */
+/** Lists a cluster's custom resource types, for the controllers that operate on every kind. */
 import { apiVersionOf } from '../api/kinds/names.ts';
 import { builtinResources, type CustomResourceDefinition, type Resource } from '../api/kinds/resources.ts';
 import { isConditionTrue } from '../api/meta/conditions.ts';
@@ -6,7 +6,10 @@ import type { KubeObject } from '../api/meta/object-meta.ts';
 
 const builtIn = new Set(builtinResources.map(({ group, plural }) => `${group}/${plural}`));
 
-/** One resource per definition that is served, whatever versions it has: they show the same objects. Those of built-in kinds stand for nothing. */
+/**
+ * Returns one resource per established CustomResourceDefinition. One version is enough, because all versions
+ * expose the same objects. Definitions that duplicate a built-in kind are ignored.
+ */
 export function customResources(definitions: readonly CustomResourceDefinition[]): Resource<KubeObject>[] {
   return definitions
     .filter(
@@ -27,7 +30,7 @@ export function customResources(definitions: readonly CustomResourceDefinition[]
     });
 }
 
-/** Equal text, equal resources. */
+/** Returns a fingerprint that is equal for equal sets of resources. */
 export function identityOf(resources: readonly Resource<KubeObject>[]): string {
   return JSON.stringify(
     resources

@@ -1,4 +1,4 @@
-/** How a cron job does. Pure: reads its status, and the jobs that are left of it. */
+/** Evaluates the health of a CronJob from its status and its remaining jobs. Pure functions. */
 
 import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
@@ -34,7 +34,10 @@ function failure({ job, time, reason, message }: NonNullable<CronJob['status']['
   return { on: 'Failed', reason, message: `job ${job} failed: ${message}`, since: time, job };
 }
 
-/** The last of its jobs that took longer than it may, whether or not it has ended since. */
+/**
+ * Returns a Late alert if the oldest unfinished job missed its deadline. If all jobs have finished, checks
+ * the most recently scheduled job instead.
+ */
 function late(
   cronJob: CronJob,
   jobs: readonly Job[],
@@ -56,6 +59,6 @@ function late(
   const isLate = isFinished(job) ? Date.parse(completionTime ?? '') > untilMs : next.isPast(untilMs);
   if (!isLate) return [];
   const { name } = job.metadata;
-  const message = `job ${name}, due at ${timestamp(dueMs)}, ${isFinished(job) ? `ended at ${completionTime}` : 'has not ended'}`;
+  const message = `job ${name}, scheduled for ${timestamp(dueMs)}, ${isFinished(job) ? `finished late, at ${completionTime}` : 'has not finished yet'}`;
   return [{ on: 'Late', reason: 'NotEndedInTime', message, since: timestamp(untilMs), job: name }];
 }

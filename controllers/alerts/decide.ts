@@ -1,6 +1,7 @@
 /**
- * Who is to be told what of an object. Pure: from its rules, from how it does, and from what its status says was told before,
- * to what the status is to say. What has no entry there has not been noticed; what has one is never noticed again.
+ * Decides which notifications an object needs. Computes the new `status.notifications` from the object's
+ * notify rules, its health and the notifications already recorded. The status is the only record: an alert
+ * without an entry is new, and an alert with an entry is never raised again. Pure functions.
  */
 import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import { type NamedReceiver, receiversOf, shortHash, wordsFor } from '../../api/kinds/alerts/receiver.ts';
@@ -12,13 +13,19 @@ export interface Alarmed extends KubeObject {
   status: { notifications?: Notification[] };
 }
 
-/** Of jobs that fail one after the other, whoever is told hears no more often. */
+/** When a CronJob's jobs fail one after another, a receiver is notified at most once per this interval. */
 const repeatMs = 3_600_000;
-/** What is over is kept for people to read. */
+/** The number of resolved notifications that are retained in the status as history. */
 const mostSettled = 10;
-/** For each receiver: while it cannot be reached, what comes and goes must not fill the status. */
+/**
+ * The maximum number of resolved but unsent notifications per receiver. Prevents a flapping alert from
+ * filling the status while the receiver is unreachable.
+ */
 const mostUnsent = 10;
-/** For each receiver, of those that newer ones of their kind have followed. */
+/**
+ * The maximum number of notifications retained per receiver after a newer one with the same subject
+ * superseded them.
+ */
 const mostOutdone = 2;
 const maxMessage = 1000;
 
@@ -65,7 +72,10 @@ function news(all: readonly Notification[], troubles: readonly Trouble[], tellin
   });
 }
 
-/** What is at risk for one reason may be so for another as well; other troubles are told once, whatever is wrong. */
+/**
+ * Returns the key by which alerts are deduplicated. AtRisk alerts are distinct per reason, because several
+ * risks can apply at once. Other alert types are sent once, regardless of the reason.
+ */
 function subjectOf({ on, reason }: Pick<Notification, 'on' | 'reason'>): string {
   return on === 'AtRisk' ? `${on} ${reason}` : on;
 }
@@ -85,14 +95,12 @@ function recovered(
   if (open.length === 0) return [...all];
   const since = timestamp(nowMs);
   const closed = all.map((each) => (isOpen(each) ? { ...each, endTime: since } : each));
-  // An alert that nobody ends goes on.
+  // Alertmanager always gets the recovery, because an alert keeps firing there until it is resolved.
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
   const still = troubles.map((trouble) => trouble.message || trouble.reason).join(', ');
-  const message = still
-    ? `well again after: ${before}; still: ${still}`
-    : `all is well again after: ${before}`;
+  const message = still ? `recovered from: ${before}; still active: ${still}` : `recovered from: ${before}`;
   return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, telling)];
 }
 
@@ -118,12 +126,14 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
     all.filter((each) => each.state === 'Pending' && isOver(each)),
     mostUnsent,
   );
-  const error = 'too many came after it before it could be sent';
+  const error = 'dropped because too many newer notifications are waiting for this receiver';
   return all.map((each) => (surplus.has(each) ? { ...each, state: 'GivenUp', error } : each));
 }
 
 function withoutOld(all: readonly Notification[], receivers: readonly string[]): Notification[] {
-  /** The message that says what is over needs to know it. */
+  /**
+   * Whether a pending Recovered notification refers to this entry, and needs it to list the resolved alerts.
+   */
   const isToBeTold = ({ receiver, endTime }: Notification): boolean =>
     all.some(
       ({ state, on, since, ...each }) =>
@@ -132,7 +142,8 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
   const isSettled = (each: Notification): boolean =>
     each.state !== 'Pending' && (isOver(each) || !receivers.includes(each.receiver)) && !isToBeTold(each);
   const surplus = new Set(all.filter(isSettled).slice(0, -mostSettled));
-  // Of those that are not over, the last on its subject to each receiver says that it was told.
+  // For an active alert, the latest entry per receiver and subject must stay: it records that the receiver
+  // was notified.
   const last = new Map(all.map((each) => [`${each.receiver} ${subjectOf(each)}`, each]));
   const isOutdone = (each: Notification): boolean =>
     !isOver(each) && each.state !== 'Pending' && last.get(`${each.receiver} ${subjectOf(each)}`) !== each;
@@ -140,7 +151,7 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
   return all.filter((each) => !surplus.has(each) && !outdone.has(each));
 }
 
-/** All but the last `most` of each receiver. */
+/** Returns all notifications except the last `most` of each receiver. */
 function surplusOf(all: readonly Notification[], most: number): Set<Notification> {
   const counts = new Map<string, number>();
   return new Set(

@@ -1,4 +1,4 @@
-/** How a job does. Pure: reads its conditions and its tasks. */
+/** Evaluates the health of a job from its conditions and its tasks. Pure functions. */
 import { isFinished, progressSeconds } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -35,9 +35,12 @@ function failure({ status }: Job): Trouble[] {
   return [{ on: 'Failed', reason, message, since: lastTransitionTime }];
 }
 
-/** One crash may be chance. */
+/** The number of restarts that counts as a crash loop. A single crash may be a one-off. */
 const fewestRestarts = 2;
-/** A container that has run for so long does not crash any more; its agent forgets its failures then, too. */
+/**
+ * A container that has not crashed for this long is no longer crash-looping. The node agent resets its
+ * restart backoff after the same time.
+ */
 const calmMs = 600_000;
 
 function crash(tasks: readonly Task[], next: NextMoment): Trouble[] {
@@ -48,7 +51,7 @@ function crash(tasks: readonly Task[], next: NextMoment): Trouble[] {
       const endMs = Date.parse(end.finishedAt ?? '') || 0;
       if (next.isPast(endMs + calmMs)) continue;
       const how = end.reason === undefined || end.reason === 'Error' ? '' : ` (${end.reason})`;
-      const message = `container ${name} of task ${task.metadata.name} ended with exit code ${end.exitCode}${how}, and was started again ${restartCount} times`;
+      const message = `container ${name} of task ${task.metadata.name} exited with code ${end.exitCode}${how} and has been restarted ${restartCount} times`;
       return [{ on: 'Failed', reason: 'CrashLoopBackOff', message, since: timestamp(endMs) }];
     }
   return [];
@@ -78,6 +81,6 @@ function late({ metadata, spec }: Job, seconds: number | undefined, next: NextMo
   const { creationTimestamp = '' } = metadata;
   if (seconds === undefined || spec.type !== 'Batch') return [];
   if (!next.isPast(Date.parse(creationTimestamp) + seconds * 1000)) return [];
-  const message = `has not ended ${seconds} s after it was created`;
+  const message = `the job has not finished within ${seconds} s of its creation`;
   return [{ on: 'Late', reason: 'NotEndedInTime', message, since: creationTimestamp }];
 }

@@ -1,4 +1,4 @@
-/** How what a probe asks does. Pure: reads its status. */
+/** Evaluates the health of a Probe's target from the Probe's status. Has no side effects. */
 import { budgetLeft, burnRate, percent } from '../../api/kinds/probes/availability.ts';
 import { stateOf } from '../../api/kinds/probes/probe-state.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
@@ -10,7 +10,7 @@ export function standingOfProbe(probe: Probe, nowMs: number): Standing {
   const next = new NextMoment(nowMs);
   const state = stateOf(probe, nowMs);
   const down: Trouble[] = state === 'Down' ? [{ on: 'Failed', reason: 'Down', message, since }] : [];
-  // That nobody asks says nothing of who would answer.
+  // In the Unknown state no checks are being reported, so nothing can be concluded about the target.
   const risks = state === 'Unknown' ? [] : [...certificateEnds(probe, next), ...budgetBurns(probe, nowMs)];
   return { troubles: [...down, ...risks], isWell: state === 'Up', changesAtMs: next.ms };
 }
@@ -23,7 +23,7 @@ function certificateEnds({ spec, status }: Probe, next: NextMoment): Trouble[] {
     {
       on: 'AtRisk',
       reason: 'CertificateEnds',
-      message: `its certificate ends at ${end}`,
+      message: `the target's TLS certificate expires at ${end}`,
       since: timestamp(fromMs),
     },
   ];
@@ -34,6 +34,6 @@ function budgetBurns({ spec, status }: Probe, nowMs: number): Trouble[] {
   const rate = spec.objective === undefined ? undefined : burnRate(history, spec.objective, nowMs);
   if (rate === undefined) return [];
   const left = Math.max(0, budgetLeft(history, spec, nowMs) ?? 0);
-  const message = `fails ${rate.toFixed(1)} times as often as ${spec.objective} allows; ${percent(left)} of the budget of 30 days is left`;
+  const message = `the error rate is ${rate.toFixed(1)} times what the objective of ${spec.objective} allows; ${percent(left)} of the 30-day error budget remains`;
   return [{ on: 'AtRisk', reason: 'BudgetBurns', message, since: timestamp(nowMs) }];
 }

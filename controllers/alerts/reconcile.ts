@@ -1,6 +1,7 @@
 /**
- * Notices what jobs, cron jobs and probes have to tell, and writes it into their status. That it is sent is the work of delivery/:
- * whoever dies in between has lost nothing.
+ * The alert controllers detect alerts on Jobs, CronJobs and Probes, and record them as pending notifications
+ * in the object's status. The controller in delivery/ sends them, so a crash between the two steps loses
+ * nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NotifyRule } from '../../api/kinds/alerts/notify.ts';
@@ -52,7 +53,10 @@ export const probeAlarmController: ControllerDefinition = controller(Probe)
     notice(probe, { context, resource: Probe }, () => standingOfProbe(probe, context.clock.now())),
   );
 
-/** Of most objects nobody wants to hear. */
+/**
+ * Returns whether the object has notify rules or recorded notifications. Most objects have neither, and are
+ * skipped.
+ */
 function tells({ object }: Parameters<Predicate<Alarmed>>[0]): boolean {
   return object.spec.notify !== undefined || object.status.notifications !== undefined;
 }
@@ -69,7 +73,10 @@ function tellingOwner<T extends Alarmed>(
   return found?.spec.notify ? [keyOf(found)] : [];
 }
 
-/** It may be a little later: what is told then has waited for longer. */
+/**
+ * The maximum requeue delay. The controller reconciles again by then even if the next deadline is further
+ * away.
+ */
 const longestWaitMs = 600_000;
 
 export async function notice<T extends Alarmed>(
@@ -91,7 +98,7 @@ export async function notice<T extends Alarmed>(
   );
   if (!isDeepStrictEqual(notifications, object.status.notifications ?? [])) {
     const status = { ...object.status, notifications };
-    // Who else wrote it meanwhile brings it back here.
+    // A conflict can be ignored: the other write triggers another reconcile.
     await isWritten(() => context.client.updateStatus(resource, { ...object, status }));
   }
   return Number.isFinite(nextMs) ? { requeueAfterMs: Math.min(nextMs - nowMs, longestWaitMs) } : undefined;

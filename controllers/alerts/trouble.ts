@@ -1,27 +1,30 @@
-/** What the kinds with alarms have in common. */
+/** Types shared by all kinds that raise alerts: Job, CronJob and Probe. */
 import type { AlarmType } from '../../api/kinds/alerts/alarm-types.ts';
 
 export interface Trouble {
   on: Exclude<AlarmType, 'Recovered'>;
-  /** One CamelCase word for machines. */
+  /** A machine-readable reason in CamelCase. */
   reason: string;
   message: string;
-  /** RFC 3339. */
+  /** When the problem started, in RFC 3339 format. */
   since: string;
-  /** Of a cron job: which of its jobs. Each that fails is a trouble of its own. */
+  /** For a CronJob, the name of the affected job. Each failed job is a separate alert. */
   job?: string;
 }
 
-/** How an object does, as its status and what belongs to it say. */
+/** The health of an object, derived from its status and the objects that it owns. */
 export interface Standing {
   troubles: Trouble[];
-  /** All but these is as it should be: not only that nothing speaks against it. */
+  /**
+   * Whether the object is confirmed healthy apart from the listed alerts. The mere absence of alerts is not
+   * enough.
+   */
   isWell: boolean;
-  /** When this will be another if nothing happens. */
+  /** When the result will change through the passage of time alone, for example at a deadline. */
   changesAtMs?: number | undefined;
 }
 
-/** Collects moments, and gives the first that is still to come. */
+/** Checks deadlines against the current time, and remembers the earliest one that is still in the future. */
 export class NextMoment {
   #firstMs = Number.POSITIVE_INFINITY;
   readonly #nowMs: number;
@@ -30,7 +33,7 @@ export class NextMoment {
     this.#nowMs = nowMs;
   }
 
-  /** Whether `momentMs` has come. */
+  /** Returns whether `momentMs` has passed. If not, records it as an upcoming deadline. */
   isPast(momentMs: number): boolean {
     if (momentMs <= this.#nowMs) return true;
     this.#firstMs = Math.min(this.#firstMs, momentMs);

@@ -1,4 +1,7 @@
-/** Approves, or denies, what machines of the cluster ask for themselves (decide-approval.ts). */
+/**
+ * Approves or denies the CertificateSigningRequests that nodes and servers submit for themselves. The rules
+ * are in decide-approval.ts.
+ */
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest, Node } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -19,7 +22,7 @@ async function approve(
   { cache, client, clock }: Pick<ReconcileContext, 'cache' | 'client' | 'clock'>,
 ): Promise<void> {
   if (request.status.conditions?.length) return;
-  // The signer says what is wrong with one that cannot be read.
+  // Skip a request that cannot be parsed. The signer reports the parse error.
   const parsed = await parseRequest(request.spec.request).catch(() => undefined);
   if (!parsed) return;
   const isLiving = (name: string): boolean => {

@@ -1,6 +1,6 @@
 /**
- * Certificates for what was asked in PKCS #10: who asks keeps the key. The authority's files are read each time, so that a
- * renewed one counts at once.
+ * Issues certificates for PKCS #10 requests, so the private key never leaves the requester. The CA files are
+ * read for every request, so a renewed CA takes effect immediately.
  */
 import { createPrivateKey, webcrypto } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -21,22 +21,22 @@ import {
 } from '../../api/meta/certificates/certificate.ts';
 import { loadX509, serialNumber, type X509 } from '../../api/meta/certificates/x509.ts';
 
-/** Paths, of PEM. */
+/** The paths of a CA's certificate and key, both PEM files. */
 export interface AuthorityFiles {
   certificate: string;
   key: string;
 }
 
-/** PEM; after the certificate come those above it. */
+/** A CA's certificate and key in PEM format. The certificate is followed by its chain. */
 export interface Authority {
   certificate: string;
   key: string;
 }
 
 export interface Signing extends AuthorityFiles {
-  /** The longest that a certificate is good for. */
+  /** The maximum lifetime of an issued certificate. */
   mostSeconds: number;
-  /** The store's, if it has an authority of its own and it is here. */
+  /** The etcd CA, if etcd has a separate CA and its files are on this machine. */
   store?: AuthorityFiles | undefined;
 }
 
@@ -44,11 +44,11 @@ export interface Issue {
   usages: readonly string[];
   seconds: number;
   nowMs: number;
-  /** Common name instead of the subject that was asked for. */
+  /** If set, replaces the requested subject with this common name. */
   commonName?: string;
 }
 
-/** A certificate for less loses nothing to it. */
+/** Certificates with a lifetime up to this long are not shortened to compensate for backdating. */
 const shortMs = 8 * 3_600_000;
 
 export interface ParsedRequest {
@@ -56,7 +56,10 @@ export interface ParsedRequest {
   asked: AskedCertificate;
 }
 
-/** `text`: PEM in base64, as a signing request has it. Throws ApiError BadRequest when it is none, or not signed by its key. */
+/**
+ * Parses a base64-encoded PEM request, as found in a CertificateSigningRequest. Throws ApiError BadRequest if
+ * it is malformed or not signed with its own key.
+ */
 export async function parseRequest(text: string): Promise<ParsedRequest> {
   const x509 = await loadX509();
   let request: Pkcs10CertificateRequest;
@@ -66,7 +69,10 @@ export async function parseRequest(text: string): Promise<ParsedRequest> {
     throw new ApiError('BadRequest', `unable to parse the request: ${(error as Error).message}`);
   }
   if (!(await request.verify(webcrypto).catch(() => false)))
-    throw new ApiError('BadRequest', 'the request is not signed by the key that it is for');
+    throw new ApiError(
+      'BadRequest',
+      'the signature of the certificate request does not match its public key',
+    );
   const { subjectName } = request;
   const isNames = (each: object): each is SubjectAlternativeNameExtension =>
     each instanceof x509.SubjectAlternativeNameExtension;
@@ -88,7 +94,10 @@ function isKnown(name: JsonGeneralName): name is AskedCertificate['names'][numbe
   return ['dns', 'ip', 'email', 'url'].includes(name.type);
 }
 
-/** PEM, with the chain up to the root. Throws ApiError when the authority cannot be used. */
+/**
+ * Signs the request, and returns the certificate with its chain as PEM. Throws ApiError if the CA cannot be
+ * used.
+ */
 export async function sign(
   { request, asked }: ParsedRequest,
   { certificate: own, key: keyPem }: Authority,
@@ -108,7 +117,8 @@ export async function sign(
       subject: commonName === undefined ? request.subjectName.toJSON() : [{ CN: [commonName] }],
       issuer: authority.subjectName.toJSON(),
       notBefore: new Date(nowMs - backdateMs),
-      // An authority that ended earlier would take with it all that it has signed.
+      // An intermediate CA lasts as long as its issuer, because its expiry invalidates every certificate that
+      // it signed.
       notAfter: new Date(isAuthority ? lastMs : Math.min(endMs, lastMs)),
       publicKey: request.publicKey,
       signingKey: key,
@@ -124,7 +134,7 @@ export async function sign(
   return `${certificate.toString('pem')}\n${chainOf(own)}`;
 }
 
-/** The same, by an authority whose files are read now. */
+/** Reads the CA from its files, then signs the request like `sign`. */
 export async function issue(parsed: ParsedRequest, files: AuthorityFiles, wish: Issue): Promise<string> {
   const [certificate, key] = [await readFile(files.certificate, 'utf8'), await readFile(files.key, 'utf8')];
   return sign(parsed, { certificate, key }, wish);
@@ -145,7 +155,7 @@ function requireDepth(pathLength: number | undefined): void {
   if (pathLength !== 0) return;
   throw new ApiError(
     'BadRequest',
-    "the cluster's authority may have none under it (pathlen:0): servers can only join a cluster with a newer one",
+    'the cluster CA cannot sign intermediate CAs (pathlen:0); additional servers can only join a cluster that has a newer CA',
   );
 }
 
@@ -167,7 +177,7 @@ function leafExtensions(x509: X509, asked: AskedCertificate, usages: readonly st
     'server auth': x509.ExtendedKeyUsage.serverAuth,
   };
   return [
-    // With none of them, an empty list would forbid all.
+    // Omit the extension if no key usage was requested, because an empty one would forbid every usage.
     ...(keyUsages === 0 ? [] : [new x509.KeyUsagesExtension(keyUsages, true)]),
     new x509.ExtendedKeyUsageExtension(
       Object.entries(purposes).flatMap(([usage, purpose]) => (usages.includes(usage) ? [purpose] : [])),
@@ -177,7 +187,7 @@ function leafExtensions(x509: X509, asked: AskedCertificate, usages: readonly st
   ];
 }
 
-/** When the first certificate in the PEM ends; undefined where there is none. */
+/** Returns the expiry time of the first certificate in the PEM data, or undefined if it contains none. */
 export function endOf(pem: Buffer): number | undefined {
   try {
     return validityOf(readCertificate(pem)).untilMs;
@@ -197,7 +207,7 @@ async function signingKey(pem: string) {
   if (type !== 'rsa' && !algorithm.namedCurve)
     throw new ApiError(
       'BadRequest',
-      `the authority's key is of type ${type} ${namedCurve}: want RSA, P-256 or P-384`,
+      `the CA key has the unsupported type ${type} ${namedCurve}; use RSA, P-256 or P-384`,
     );
   const der = key.export({ type: 'pkcs8', format: 'der' });
   return { key: await webcrypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']), algorithm };

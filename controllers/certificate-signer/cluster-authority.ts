@@ -1,6 +1,7 @@
 /**
- * Authorities that the cluster has for its users: one for ways in, one for services among themselves. They have nothing to do with the one
- * by which the cluster's parts know each other, so that whoever trusts one in a browser, or has its key, is nobody to the API.
+ * Manages the CAs for user workloads: one for ingress TLS, and one for TLS between services. Both are
+ * independent of the CA that authenticates cluster components. Trusting one in a browser, or holding its key,
+ * therefore grants no access to the API.
  */
 import { webcrypto } from 'node:crypto';
 import { systemNamespace } from '../../api/kinds/names.ts';
@@ -26,16 +27,19 @@ import type { Authority } from './authority.ts';
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 
 export interface AuthorityPlace {
-  /** The ConfigMap with its certificate, for everybody. The key is in a Secret of the same name, where the controllers alone look. */
+  /**
+   * The ConfigMap that publishes the CA certificate. The key is in a Secret of the same name in kube-system,
+   * which only the controllers read.
+   */
   record: { namespace: string; name: string };
-  /** For people. */
+  /** The human-readable name in the CA certificate's subject. */
   title: string;
 }
 
 const dayMs = 86_400_000;
 const rootDays = 3650;
 
-/** Made when it is needed first, and anew before it ends. */
+/** Returns the CA. Creates it on first use, and replaces it before it expires. */
 export async function openAuthority(place: AuthorityPlace, { client, clock }: Context): Promise<Authority> {
   const key = { namespace: systemNamespace, name: place.record.name };
   const known = await client.get(Secret, key).catch(undefinedIfNotFound);
@@ -46,7 +50,7 @@ export async function openAuthority(place: AuthorityPlace, { client, clock }: Co
   return authority;
 }
 
-/** Throws ApiError Conflict when the Secret is somebody else's. */
+/** Reads the CA from its Secret. Throws ApiError Conflict if the Secret holds something else. */
 function authorityIn({ type, metadata, data = {} }: Secret): Authority {
   const [certificate, key] = ['tls.crt', 'tls.key'].map((name) =>
     Buffer.from(data[name] ?? '', 'base64').toString(),
@@ -54,7 +58,7 @@ function authorityIn({ type, metadata, data = {} }: Secret): Authority {
   if (type === 'kubernetes.io/tls' && certificate && key) return { certificate, key };
   throw new ApiError(
     'Conflict',
-    `Secret ${metadata.namespace}/${metadata.name} is not that of an authority of the cluster: remove it`,
+    `Secret ${metadata.namespace}/${metadata.name} is reserved for a cluster CA, but does not contain a TLS certificate and key; delete it`,
   );
 }
 
@@ -91,7 +95,7 @@ async function createRoot(title: string, nowMs: number): Promise<Authority> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: serial,
-      // People see several of them in one list.
+      // The serial number in the name lets users tell several Gantry CAs apart in a trust store.
       name: [{ O: ['Gantry'] }, { CN: [`${title} ${serial.slice(0, 8)}`] }],
       notBefore: new Date(nowMs - backdateMs),
       notAfter: new Date(nowMs + rootDays * dayMs),
@@ -108,7 +112,10 @@ async function createRoot(title: string, nowMs: number): Promise<Authority> {
   return { certificate: `${certificate.toString('pem')}\n`, key: `${await privateKeyPem(x509, keys)}\n` };
 }
 
-/** Beside one before it that is still good: what it has signed is in use. */
+/**
+ * Publishes the CA certificate in its ConfigMap. Earlier CA certificates stay in the bundle until they
+ * expire, because certificates that they signed are still in use.
+ */
 async function publish(
   certificate: string,
   { record }: AuthorityPlace,

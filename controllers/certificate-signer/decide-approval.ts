@@ -1,6 +1,6 @@
 /**
- * Which requests for certificates are approved without anybody: those of machines for themselves. What is nobody's of these
- * is left to people. Pure.
+ * Decides which CertificateSigningRequests are approved automatically: those that nodes and servers submit
+ * for themselves. All other requests are left for manual approval. Pure functions.
  */
 import { bootstrapGroup, serversGroup } from '../../api/kinds/access/bootstrap-secret.ts';
 import {
@@ -18,7 +18,7 @@ import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
 export interface Verdict {
-  /** `Undecided`: people are to look at it, and are told why. */
+  /** `Undecided` means that an administrator must review the request. The message explains why. */
   type: 'Approved' | 'Denied' | 'Undecided';
   reason: string;
   message: string;
@@ -27,9 +27,9 @@ export interface Verdict {
 export interface Asking {
   request: SigningRequest;
   asked: AskedCertificate;
-  /** Whether there is a node of that name whose agent is heard. */
+  /** Returns whether a node with this name exists and its agent is reporting status. */
   isLiving: (node: string) => boolean;
-  /** For which a certificate of a task is asked; absent: there is none. */
+  /** The task that a task certificate is requested for. Undefined if there is no such task. */
   task?: Task | undefined;
 }
 
@@ -54,57 +54,66 @@ function decideNodeClient({ request, asked, isLiving }: Asking): Verdict | undef
   const [own, wanted] = [nodeOf(request), asked.commonName.slice(nodeUserPrefix.length)];
   if (own !== undefined)
     return own === wanted
-      ? approved('Renewal', 'a node renews its own certificate')
-      : denied('OtherNode', `node ${own} asks for a certificate of ${wanted}`);
+      ? approved('Renewal', 'approved automatically: the node is renewing its own certificate')
+      : denied('OtherNode', `node ${own} may not request a certificate for node ${wanted}`);
   if (!isOneOf(request, [bootstrapGroup])) return undefined;
   return isLiving(wanted)
     ? denied(
         'NameTaken',
-        `there is a node ${wanted}, and it lives: take another name, or stop its agent and wait until it is not ready`,
+        `node ${wanted} already exists and its agent is running; choose another name, or stop that agent and wait until the node is not ready`,
       )
-    : approved('Join', 'a machine joins with a token');
+    : approved('Join', 'approved automatically: a new node is joining with a bootstrap token');
 }
 
-/** Whoever has a certificate of this cluster for an address can pass for the API server there. */
+/**
+ * Decides on a node's serving certificate. Only verified hosts are approved, because a certificate from the
+ * cluster CA lets its holder impersonate the API server at that address.
+ */
 function decideNodeServer({ request, asked }: Asking): Verdict | undefined {
   const own = nodeOf(request);
   if (own === undefined) return undefined;
   if (asked.commonName !== `${nodeUserPrefix}${own}`)
-    return denied('OtherNode', `node ${own} asks for a certificate of ${asked.commonName}`);
+    return denied('OtherNode', `node ${own} may not request a certificate for ${asked.commonName}`);
   const vouched = vouchedHosts(request.metadata);
   const foreign = asked.names.map(({ value }) => value).filter((host) => !vouched.includes(host));
   return foreign.length === 0
-    ? approved('OwnHosts', 'a node serves under its own name and address')
+    ? approved(
+        'OwnHosts',
+        'approved automatically: the node requested a serving certificate for its own name and address',
+      )
     : {
         type: 'Undecided',
         reason: 'OtherHosts',
-        message: `nobody can tell that ${foreign.join(', ')} belongs to node ${own}, which asks from ${vouched.join(', ') || 'elsewhere'}`,
+        message: `manual approval required: cannot verify that ${foreign.join(', ')} belongs to node ${own} (verified hosts: ${vouched.join(', ') || 'none'})`,
       };
 }
 
 function decideAuthority({ request }: Asking): Verdict | undefined {
   return isOneOf(request, [serversGroup, ...almightyGroups])
-    ? approved('Server', 'a server signs for the cluster')
+    ? approved('Server', 'approved automatically: a control plane server requested an intermediate CA')
     : denied(
         'NoServer',
-        'only servers of the cluster sign for it: "gantry token create --server" makes their tokens',
+        'only control plane servers may request an intermediate CA; create a server token with "gantry token create --server"',
       );
 }
 
-/** The signer finds out itself who the task is. */
+/**
+ * Decides on a task certificate. The requested names need no check, because the signer determines the task's
+ * identity itself.
+ */
 function decideTask({ request, task }: Asking): Verdict {
   const own = nodeOf(request);
   const isOwn = own !== undefined && task?.spec.nodeName === own && !isTerminal(task.status.phase);
   return isOwn
-    ? approved('OwnTask', 'a node asks for a task that it runs')
-    : denied('OtherTask', 'only the node that runs a task has certificates for it');
+    ? approved('OwnTask', 'approved automatically: the node requested a certificate for a task that it runs')
+    : denied('OtherTask', "a task's certificate may only be requested by the node that is running the task");
 }
 
 function isOneOf({ spec: { groups = [] } }: SigningRequest, wanted: readonly string[]): boolean {
   return groups.some((group) => wanted.includes(group));
 }
 
-/** The node that asks. */
+/** Returns the name of the node that submitted the request, or undefined if the requester is not a node. */
 function nodeOf({ spec: { username = '', groups = [] } }: SigningRequest): string | undefined {
   const isNode = username.startsWith(nodeUserPrefix) && groups.includes('system:nodes');
   return isNode ? username.slice(nodeUserPrefix.length) : undefined;

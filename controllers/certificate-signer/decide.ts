@@ -1,11 +1,14 @@
-/** What is to be done about a request for a certificate, and until when it is kept. Pure. */
+/** Decides whether to sign a CertificateSigningRequest, and how long to retain it. Pure functions. */
 import { gantrySigners, kubernetesSigners } from '../../api/kinds/certificates/signers.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 
 const hourMs = 3_600_000;
-/** kube-controller-manager's: there was time to fetch the certificate, or to see the refusal. */
+/**
+ * How long an issued or denied request is retained, as in kube-controller-manager. This gives the client time
+ * to read the result.
+ */
 const answeredMs = hourMs;
 const openMs = 24 * hourMs;
 
@@ -15,7 +18,10 @@ const ownSigners: readonly string[] = [
   serviceSigner,
 ];
 
-/** Others have signers of their own. */
+/**
+ * Returns whether the request is approved and still needs a certificate. Requests for other signer names are
+ * left to external signers.
+ */
 export function isToBeSigned({ spec, status }: SigningRequest): boolean {
   const { certificate, conditions } = status;
   return (
@@ -26,7 +32,10 @@ export function isToBeSigned({ spec, status }: SigningRequest): boolean {
   );
 }
 
-/** When it is deleted. `certificateEndsMs`: of the one in it, if it could be read. */
+/**
+ * Returns when the request should be deleted. `certificateEndsMs` is the expiry time of the issued
+ * certificate, if it could be parsed.
+ */
 export function endOfRequestMs({ metadata, status }: SigningRequest, certificateEndsMs?: number): number {
   const { certificate, conditions = [] } = status;
   const createdMs = Date.parse(metadata.creationTimestamp ?? '');
@@ -38,7 +47,10 @@ export function endOfRequestMs({ metadata, status }: SigningRequest, certificate
   return Math.min(endMs, certificateEndsMs ?? Number.POSITIVE_INFINITY);
 }
 
-/** Seconds that a certificate is good for: as long as was asked, from ten minutes to what the signer gives. */
+/**
+ * Returns the certificate's lifetime in seconds: the requested duration, but at least ten minutes and at most
+ * the signer's maximum.
+ */
 export function secondsOf({ expirationSeconds }: SigningRequest['spec'], mostSeconds: number): number {
   return Math.min(mostSeconds, Math.max(600, expirationSeconds ?? mostSeconds));
 }

@@ -1,6 +1,6 @@
 /**
- * Signs what is asked of Kubernetes' own signers and of Gantry's, once it is approved, and removes requests that nobody needs any
- * more. Without an authority it signs nothing.
+ * Signs approved CertificateSigningRequests for the built-in Kubernetes and Gantry signers, and deletes
+ * requests that are no longer needed. Requests that need the cluster CA stay unsigned if no CA is configured.
  */
 import { gantrySigners, whyNotSigned } from '../../api/kinds/certificates/signers.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';

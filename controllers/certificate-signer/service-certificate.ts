@@ -1,6 +1,7 @@
 /**
- * Certificates by which tasks know each other. The node's agent says for which of its tasks it asks, and has the key; who the task is, is
- * found out here: the services that lead to it, and its service account.
+ * Issues the certificates with which tasks authenticate each other. The node agent holds the key and
+ * specifies only the task. This module determines the task's identity: the Services that select it, and its
+ * service account.
  */
 import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
@@ -22,7 +23,10 @@ type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 const mostSeconds = 86_400;
 const longestCommonName = 64;
 
-/** As the server has it now: it may have been bound a moment ago. Undefined for requests of other signers. */
+/**
+ * Returns the task that the request is for, or undefined for requests to other signers. Reads from the API
+ * server instead of the cache, because the task may have just been bound.
+ */
 export async function taskAskedFor(
   { spec }: SigningRequest,
   { asked }: Pick<ParsedRequest, 'asked'>,
@@ -32,14 +36,15 @@ export async function taskAskedFor(
   return place && client.get(Task, place).catch(undefinedIfNotFound);
 }
 
-/** PEM. Throws ApiError BadRequest when the task is gone. */
+/** Returns the task's certificate as PEM. Throws ApiError BadRequest if the task has been deleted. */
 export async function serviceCertificate(
   parsed: ParsedRequest,
   request: SigningRequest,
   { client, clock }: Context,
 ): Promise<string> {
   const task = await taskAskedFor(request, parsed, client);
-  if (!task) throw new ApiError('BadRequest', 'the task is gone');
+  if (!task)
+    throw new ApiError('BadRequest', 'the task that the certificate was requested for no longer exists');
   const { namespace, name } = task.metadata;
   const { items } = await client.list(Service, { namespace });
   const hosts = serviceHosts(task, items);

@@ -1,4 +1,7 @@
-/** The cluster's account with an ACME authority. Its key lies in a Secret of kube-system; another authority gets another key. */
+/**
+ * Manages the cluster's ACME account. The account key is stored in a Secret in kube-system. Switching to
+ * another ACME server generates a new key.
+ */
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { Secret } from '../../api/kinds/resources.ts';
@@ -14,25 +17,34 @@ const accountSecret = { namespace: systemNamespace, name: 'gantry-acme-account' 
 const accountType = 'gantry.dev/acme-account';
 
 interface Account {
-  /** PEM, P-256. */
+  /** The account's P-256 private key in PEM format. */
   key: string;
   directory: string;
-  /** As the authority calls it; empty until it knows it. */
+  /** The account URL that the ACME server assigned. Empty until the account is registered. */
   url: string;
-  /** What it was told of us. */
+  /** The registration settings last sent to the ACME server, as JSON. Used to detect changes. */
   told: string;
 }
 
 export class Accounts {
-  /** Several certificates at once have one account. */
+  /**
+   * The account load in progress. Concurrent certificate orders share it, so that only one account is
+   * created.
+   */
   #opening: Promise<Account> | undefined;
 
-  /** Says nothing to anybody yet: by this alone do proxies answer for it. */
+  /**
+   * Returns a client without contacting the ACME server. This is enough to compute the thumbprint that the
+   * proxies need to respond to HTTP-01 challenges.
+   */
   async clientFor(settings: AcmeSettings, context: Context): Promise<AcmeClient> {
     return clientOf(await this.#open(settings, context), settings, context);
   }
 
-  /** One that the authority knows. Throws Refusal, or ApiError. */
+  /**
+   * Returns a client for a registered account, registering it first if necessary. Throws AcmeError or
+   * ApiError.
+   */
   async registered(settings: AcmeSettings, context: Context): Promise<AcmeClient> {
     const account = await this.#open(settings, context);
     const told = toldOf(settings);
@@ -45,7 +57,10 @@ export class Accounts {
     return client;
   }
 
-  /** An authority that has lost its data knows no account: the next try makes it anew, with the same key. */
+  /**
+   * Clears the account URL, for when the ACME server has lost the account. The next attempt registers again
+   * with the same key.
+   */
   async forget({ client }: Pick<Context, 'client'>): Promise<void> {
     const known = read(await client.get(Secret, accountSecret).catch(undefinedIfNotFound));
     if (known) await save({ ...known, url: '' }, client);
@@ -80,7 +95,7 @@ function read(secret: Secret | undefined): Account | undefined {
   if (secret.type !== accountType)
     throw new ApiError(
       'Conflict',
-      `Secret ${accountSecret.namespace}/${accountSecret.name} is not of the type ${accountType}: remove it`,
+      `Secret ${accountSecret.namespace}/${accountSecret.name} is reserved for the ACME account, but is not of type ${accountType}; delete it`,
     );
   const text = (name: string): string => Buffer.from(secret.data?.[name] ?? '', 'base64').toString();
   const [key = '', directory = '', url = '', told = ''] = ['key', 'directory', 'url', 'told'].map(text);
@@ -111,6 +126,6 @@ async function bindingKey(client: Context['client']): Promise<string> {
   if (/^[\w-]+=*$/.test(key)) return key;
   throw new ApiError(
     'BadRequest',
-    `Secret ${acmeRecord.namespace}/${acmeRecord.name} has no eab-key in base64url, which data.eab-key-id is the name of`,
+    `eab-key-id is set, so Secret ${acmeRecord.namespace}/${acmeRecord.name} must contain the base64url-encoded external account binding key in "eab-key"`,
   );
 }

@@ -1,4 +1,7 @@
-/** Whether the proxies of the ways in answer an authority for these hosts: asked before it is, as it may look at any node, and counts what fails. */
+/**
+ * Checks that the ingress proxies respond to HTTP-01 challenges before a certificate is ordered. The ACME
+ * server may connect to any node, and it rate-limits failed validations.
+ */
 import { request } from 'node:http';
 import { Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -12,7 +15,7 @@ type Context = Pick<ReconcileContext, 'cache' | 'clock' | 'signal'>;
 export interface Question {
   hosts: readonly string[];
   thumbprint: string;
-  /** Where the proxies listen. */
+  /** The HTTP port of the ingress proxies. */
   port: number;
 }
 
@@ -21,7 +24,10 @@ const pauseMs = 250;
 const timeoutMs = 5_000;
 const token = 'is-it-you';
 
-/** What keeps them from it. A node that does not answer though others do is no reason to wait for ever. */
+/**
+ * Waits until all ready proxies respond to the challenge, and returns an error message if none does. After
+ * the timeout one responding proxy is enough, so that a broken node cannot block issuance forever.
+ */
 export async function whyNotAnswering(question: Question, context: Context): Promise<string | undefined> {
   const { clock, signal } = context;
   const endMs = clock.monotonicMs() + patienceMs;
@@ -33,8 +39,8 @@ export async function whyNotAnswering(question: Question, context: Context): Pro
     if (clock.monotonicMs() > endMs || signal.aborted) {
       if (silent.length < addresses.length) return undefined;
       return addresses.length === 0
-        ? 'no proxy of the ways in is ready yet'
-        : `no proxy of the ways in answers at port ${question.port} of ${addresses.slice(0, 3).join(', ')}`;
+        ? 'no ingress proxy is ready yet'
+        : `no ingress proxy responds to the HTTP-01 challenge on port ${question.port} of ${addresses.slice(0, 3).join(', ')}`;
     }
     await sleep(clock, pauseMs, signal);
   }
@@ -60,7 +66,7 @@ async function answersAt(
   return true;
 }
 
-/** Empty when it does not answer. */
+/** Requests the test challenge from one proxy. Returns the response body, or an empty string on failure. */
 function ask(
   { address, host, port }: { address: string; host: string; port: number },
   clock: Clock,

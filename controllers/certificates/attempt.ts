@@ -1,6 +1,7 @@
 /**
- * What was tried for a certificate that is not there yet, kept in a Secret beside the one it is for: `shop-cert.order`. It is written before
- * an authority hears anything, so that nobody who is cut off, or starts anew, asks more often than authorities allow. Whoever deletes it has it tried at once.
+ * Stores the state of a pending certificate order in a Secret next to the target Secret, such as
+ * `shop-cert.order`. The state is written before the ACME server is contacted, so that a crash or restart
+ * cannot exceed the server's rate limits. Deleting this Secret triggers an immediate retry.
  */
 import { createHash } from 'node:crypto';
 import { Secret } from '../../api/kinds/resources.ts';
@@ -10,19 +11,19 @@ import type { Client, ObjectKey } from '../../client/client.ts';
 export const attemptType = 'gantry.dev/certificate-order';
 
 export interface Attempt {
-  /** PEM; a try that goes on needs the same. */
+  /** The certificate's private key in PEM format. A resumed order must use the same key. */
   key: string;
   hosts: readonly string[];
-  /** Who was asked. */
+  /** The issuer that the certificate was requested from. */
   issuer: string;
   triedMs: number;
-  /** From then to the next try. */
+  /** The delay between `triedMs` and the next attempt. */
   pauseMs: number;
-  /** Tries that have come to nothing, this one included until it has not. */
+  /** The number of failed attempts. The current attempt counts as failed until it succeeds. */
   failures: number;
-  /** URL of the order that was begun. */
+  /** The URL of the ACME order in progress. */
   order?: string | undefined;
-  /** What went wrong last. */
+  /** The error message of the last failed attempt. */
   message?: string | undefined;
 }
 
@@ -36,7 +37,7 @@ export function attemptKey(secret: string): Required<ObjectKey> {
   return { namespace, name: `${fits ? name : `${name.slice(0, 220)}-${digest}`}${attemptSuffix}` };
 }
 
-/** Undefined: there is none, or nobody can tell what it says. */
+/** Returns the attempt stored in the Secret, or undefined if there is none or it cannot be parsed. */
 export function readAttempt(secret: Secret | undefined): Attempt | undefined {
   if (secret?.type !== attemptType) return undefined;
   const text = (name: string): string => Buffer.from(secret.data?.[name] ?? '', 'base64').toString();
@@ -47,7 +48,9 @@ export function readAttempt(secret: Secret | undefined): Attempt | undefined {
   }
 }
 
-/** Throws ApiError; nothing may be asked then. */
+/**
+ * Saves the attempt. Throws ApiError on failure, in which case the caller must not contact the ACME server.
+ */
 export async function writeAttempt(
   client: Client,
   secret: string,
@@ -68,7 +71,10 @@ export async function writeAttempt(
 const firstPauseMs = 5 * 60_000;
 const longestPauseMs = 24 * 3_600_000;
 
-/** 5 minutes, 20, 80, then hours, up to a day: public authorities take five failures of a host in an hour. Never less than they say. */
+/**
+ * Returns the retry backoff: 5, 20 and 80 minutes, and so on up to a day, but never less than the server's
+ * Retry-After. Public CAs allow only five failures per host per hour.
+ */
 export function pauseAfter(failures: number, retryAfterMs = 0): number {
   return Math.max(retryAfterMs, Math.min(longestPauseMs, firstPauseMs * 4 ** (failures - 1)));
 }

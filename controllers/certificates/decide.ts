@@ -1,21 +1,30 @@
-/** Whether a certificate is to be had now, later, or not at all. Pure. */
+/** Decides whether to request a certificate now, later or not at all. Pure functions. */
 import type { X509Certificate } from 'node:crypto';
 import type { Secret } from '../../api/kinds/resources.ts';
 import { renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { certificateIn } from '../ingress/certificate.ts';
 import type { Attempt } from './attempt.ts';
 
-/** On a Secret: who has signed what is in it. One without it is somebody else's, and never written. */
+/**
+ * The annotation on a Secret that records the certificate's issuer. A Secret without it is user-managed, and
+ * is never modified.
+ */
 export const issuerAnnotation = 'gantry.dev/issued-by';
 
-/** How the cluster's own authorities are called there, with what tells them apart; others by the URL of their directory. */
+/**
+ * The prefix of the issuer ID of the cluster's own ingress CA; a digest of the CA follows it. ACME issuers
+ * are identified by their directory URL.
+ */
 export const ownIssuer = 'cluster ';
 
 export type Verdict =
-  /** Of a user; `untilMs`: when its certificate ends, if it has one. */
+  /** The Secret is user-managed. `untilMs` is the expiry time of its certificate, if it has one. */
   | { type: 'theirs'; untilMs?: number }
   | { type: 'good'; untilMs: number; renewMs: number; signedBy: string }
-  /** `untilMs`: when that ends which is there meanwhile. */
+  /**
+   * A retry is scheduled for `tryMs`. `untilMs` is the expiry time of the current certificate, if there is
+   * one.
+   */
   | { type: 'wait'; tryMs: number; message: string; untilMs?: number }
   | { type: 'obtain'; untilMs?: number };
 
@@ -44,17 +53,21 @@ export function decideCertificate({ hosts, issuer, secret, attempt, nowMs }: Ask
   }
   if (!attempt || !isSame(attempt, { hosts, issuer })) return { type: 'obtain', ...ends };
   const tryMs = attempt.triedMs + attempt.pauseMs;
-  // A clock that was set back would make it wait for what is long over.
+  // Also retry if the last attempt is in the future: after the clock was set back, the wait would be too
+  // long.
   if (nowMs >= tryMs || nowMs < attempt.triedMs) return { type: 'obtain', ...ends };
-  return { type: 'wait', tryMs, message: attempt.message ?? 'the last try was cut off', ...ends };
+  return { type: 'wait', tryMs, message: attempt.message ?? 'the previous attempt was interrupted', ...ends };
 }
 
-/** Who removes the record of a public authority does not mean that all clients are to trust the cluster's own from now on. */
+/**
+ * Returns whether the existing certificate's issuer is still acceptable. Removing the ACME configuration does
+ * not replace ACME certificates early, because clients may not trust the cluster's own CA.
+ */
 function isStillRight(signedBy: string, issuer: string): boolean {
   return signedBy === issuer || (issuer.startsWith(ownIssuer) && !signedBy.startsWith(ownIssuer));
 }
 
-/** Another wish is no repetition of the last. */
+/** Returns whether the attempt was for the same hosts and issuer. If not, its backoff does not apply. */
 export function isSame(attempt: Attempt, { hosts, issuer }: Pick<Asked, 'hosts' | 'issuer'>): boolean {
   return attempt.issuer === issuer && [...attempt.hosts].sort().join() === [...hosts].sort().join();
 }
@@ -64,7 +77,10 @@ function isFor(certificate: X509Certificate, host: string): boolean {
   return names.includes(`dns:${host}`);
 }
 
-/** Two thirds of its life, and up to a twentieth less: those that were made together are not renewed together. */
+/**
+ * Returns when to renew the certificate: after two thirds of its lifetime, minus a jitter of up to 5% of the
+ * lifetime. The jitter spreads the renewals of certificates that were issued together.
+ */
 export function renewalOf(certificate: X509Certificate): number {
   const validity = validityOf(certificate);
   const part = Number.parseInt(certificate.fingerprint256.replaceAll(':', '').slice(0, 8), 16) / 2 ** 32;

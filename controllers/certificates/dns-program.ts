@@ -1,10 +1,13 @@
-/** TXT records by a program of the operator (docs/networking.md): it ends when the authority can see the record, or the record is gone. */
+/**
+ * Manages DNS-01 TXT records by running a program that the cluster operator supplies (see
+ * docs/networking.md). The program exits once the record is visible to the ACME server, or has been removed.
+ */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { programProblem, runProgram } from '../operator-program.ts';
 import type { Challenge } from './acme/order.ts';
 
 export interface DnsProgram {
-  /** Absent: none may be run. */
+  /** The directory that contains the allowed programs. If unset, no program may be run. */
   directory: string | undefined;
   program: string;
   signal: AbortSignal;
@@ -20,7 +23,10 @@ export function dnsProgramProblem({
   return programProblem({ directory, flag: dnsProgramsFlag }, [program]);
 }
 
-/** Throws ApiError ServiceUnavailable with the program's words. */
+/**
+ * Sets or removes a TXT record. Throws ApiError ServiceUnavailable with the program's error message if it
+ * fails.
+ */
 export async function changeRecord(
   verb: 'set' | 'remove',
   { host, txt }: Pick<Challenge, 'host' | 'txt'>,

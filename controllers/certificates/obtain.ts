@@ -1,4 +1,7 @@
-/** Has an ACME authority sign for hosts: what can be seen to beforehand first, as authorities count what fails. */
+/**
+ * Obtains a certificate from an ACME server. Preconditions are checked locally first, because ACME servers
+ * rate-limit failed validations.
+ */
 import { challengeAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -13,14 +16,14 @@ import { requestFor } from './signing-request.ts';
 import type { Asker } from './wanted-certificate.ts';
 
 export interface CertificateOptions {
-  /** Directory of the programs that may set TXT records; absent: none are run. */
+  /** The directory of the programs that may set DNS-01 TXT records. If unset, no program is run. */
   dnsPrograms?: string | undefined;
-  /** Where the proxies take HTTP; default 80. */
+  /** The HTTP port of the ingress proxies. Defaults to 80. */
   httpPort?: number;
 }
 
 export interface AcmeWork extends CertificateOptions {
-  /** `namespace/name` of the Secret that it is for. */
+  /** The `namespace/name` of the Secret that will hold the certificate. */
   secret: string;
   asker: Asker;
   settings: AcmeSettings;
@@ -29,7 +32,10 @@ export interface AcmeWork extends CertificateOptions {
 
 const isWildcard = (host: string): boolean => host.startsWith('*.');
 
-/** What keeps the hosts from being proven, before anybody is asked; undefined: nothing that can be seen from here. */
+/**
+ * Checks, without contacting the ACME server, whether the challenges for the hosts can succeed. Returns the
+ * problem, or undefined if none was found.
+ */
 export async function whyNotProvable(
   hosts: readonly string[],
   { settings, accounts, asker, dnsPrograms, httpPort = 80 }: AcmeWork,
@@ -39,7 +45,7 @@ export async function whyNotProvable(
   const byHttp = hosts.filter((host) => challenge === 'http-01' && !isWildcard(host));
   if (byHttp.length < hosts.length) {
     if (!dnsProgram)
-      return `${hosts.find((host) => !byHttp.includes(host))} can be proven by DNS alone: name a program that sets records in dns-program of the ConfigMap`;
+      return `${hosts.find((host) => !byHttp.includes(host))} requires a DNS-01 challenge; set dns-program in ConfigMap gantry-acme to a program that creates TXT records`;
     const problem = await dnsProgramProblem({ directory: dnsPrograms, program: dnsProgram });
     if (problem) return problem;
   }
@@ -49,7 +55,10 @@ export async function whyNotProvable(
   return whyNotAnswering({ hosts: byHttp, thumbprint, port: httpPort }, context);
 }
 
-/** To the proxies, which follow the object. */
+/**
+ * Writes the account thumbprint to an annotation on the Ingress. The proxies watch it, and use it to respond
+ * to HTTP-01 challenges.
+ */
 async function announce(
   thumbprint: string,
   { resource, object }: Asker,
@@ -61,7 +70,7 @@ async function announce(
   await client.patch(resource, { namespace, name }, { type: 'merge', body });
 }
 
-/** PEM. Throws Refusal, or ApiError. */
+/** Runs the ACME order, and returns the certificate as PEM. Throws AcmeError or ApiError. */
 export async function obtainByAcme(
   attempt: Attempt,
   work: AcmeWork,
@@ -100,7 +109,10 @@ function proverFor(
     remove: async (challenges) => {
       for (const record of records(challenges))
         await changeRecord('remove', record, program).catch((error: unknown) =>
-          logger.warn({ host: record.host, error: messageOf(error) }, 'TXT record not removed'),
+          logger.warn(
+            { host: record.host, error: messageOf(error) },
+            'failed to remove the ACME challenge TXT record',
+          ),
         );
     },
   };

@@ -1,4 +1,6 @@
-/** The cluster's own authority for ways in: signs for hosts when no other authority is named. */
+/**
+ * The cluster's own ingress CA. It issues certificates for Ingress hosts when no ACME server is configured.
+ */
 import { createHash } from 'node:crypto';
 import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -8,7 +10,7 @@ import { ownIssuer } from './decide.ts';
 
 const leafSeconds = 90 * 86_400;
 
-/** `id`: tells it from one before it. */
+/** The ingress CA, with an `id` that distinguishes it from the CAs that it replaced. */
 export interface OwnAuthority extends Authority {
   id: string;
 }
@@ -21,7 +23,7 @@ export async function openOwnAuthority(
   return { ...authority, id: `${ownIssuer}${digest}` };
 }
 
-/** PEM. `request`: PKCS #10, DER. */
+/** Signs `request`, a DER-encoded PKCS #10 request, and returns the certificate as PEM. */
 export async function signForHosts(request: Buffer, authority: Authority, nowMs: number): Promise<string> {
   const pem = `-----BEGIN CERTIFICATE REQUEST-----\n${request.toString('base64')}\n-----END CERTIFICATE REQUEST-----\n`;
   const usages = ['digital signature', 'server auth'];

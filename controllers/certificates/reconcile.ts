@@ -1,8 +1,10 @@
 /**
- * The certificates controller: has the Secrets filled that Ingresses name for TLS and want to come by themselves, and renews them. By an ACME
- * authority where the operator has named one, else by the cluster's own.
+ * The certificates controller issues and renews the TLS Secrets of Ingresses that request automatic
+ * certificates. It uses an ACME server if the operator has configured one, and the cluster's own CA
+ * otherwise.
  *
- * Invariant: a Secret that somebody else has made is never written, and no authority is asked before it is on record (attempt.ts).
+ * Invariants: a user-created Secret is never modified, and every attempt is recorded (attempt.ts) before the
+ * ACME server is contacted.
  */
 import { acmeRecord, certificateStatusAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, IngressClass, Secret, Task } from '../../api/kinds/resources.ts';
@@ -33,10 +35,12 @@ import { newKey, requestFor } from './signing-request.ts';
 import { dayOf, type Standing, standingOf, textOf, writeStanding } from './standing.ts';
 import { type Asker, unknownWish, type WantedCertificate, wantedCertificate } from './wanted-certificate.ts';
 
-/** The wall clock may jump: nobody trusts it for longer. */
+/** The maximum requeue delay. Longer delays are not reliable, because the wall clock may jump. */
 const longestLookMs = 3_600_000;
 const soonMs = 10_000;
-/** Others' Ingresses and Secrets may go. */
+/**
+ * The requeue delay when no host is usable. A conflicting Ingress or Secret may be deleted in the meantime.
+ */
 const laterMs = 60_000;
 
 export const certificatesController = (options: CertificateOptions = {}) => {
@@ -64,7 +68,10 @@ export const certificatesController = (options: CertificateOptions = {}) => {
     .reconcileKey((key, context) => keeper.keep(key, context));
 };
 
-/** Who signs: for whom it is known by `id`. */
+/**
+ * The issuer of a certificate: the cluster's own CA or an ACME server. `id` is the value recorded on the
+ * Secret.
+ */
 type Issuer = { id: string; own: OwnAuthority } | { id: string; settings: AcmeSettings };
 
 interface Job {
@@ -77,7 +84,10 @@ interface Job {
 class CertificateKeeper {
   readonly #options: CertificateOptions;
   readonly #accounts = new Accounts();
-  /** By Secret: what was said last. An Ingress shows that of all its Secrets. */
+  /**
+   * The last reported status of each Secret. An Ingress's annotation combines the statuses of all its
+   * Secrets.
+   */
   readonly #standings = new Map<string, Standing>();
 
   constructor(options: CertificateOptions) {
@@ -111,7 +121,8 @@ class CertificateKeeper {
       attempt: readAttempt(cache(Secret).get(orderKey)),
     });
     if (known.type !== 'obtain') return this.#tell(job, known);
-    // The cache may not have heard of what was done last, and an authority counts.
+    // Read from the API server before ordering: the cache may miss the last attempt, and ACME servers enforce
+    // rate limits.
     const read = (at: ObjectKey) => client.get(Secret, at).catch(undefinedIfNotFound);
     const [secret, attempt] = [await read(secretKey), readAttempt(await read(orderKey))];
     const verdict = decide(job, { secret, attempt });
@@ -159,7 +170,7 @@ class CertificateKeeper {
       failures,
     };
     await writeAttempt(client, key, begun);
-    const asking = `${new URL(issuer.id).host} is asked for a certificate for ${hosts.join(', ')}`;
+    const asking = `requesting a certificate for ${hosts.join(', ')} from ${new URL(issuer.id).host}`;
     await this.#show(
       key,
       { asker, ...standingOf('waiting', asking, { untilMs, nowMs: clock.now() }) },
@@ -177,7 +188,7 @@ class CertificateKeeper {
       events.record(asker.object, {
         type: 'Warning',
         reason: 'CertificateFailed',
-        message: `${nameOf(key)} for ${hosts.join(', ')}: ${message}; it is tried again at ${again}, or when Secret ${attemptKey(key).name} is deleted`,
+        message: `failed to obtain certificate ${nameOf(key)} for ${hosts.join(', ')}: ${message}; retrying at ${again} (delete Secret ${attemptKey(key).name} to retry now)`,
       });
       return this.#tell(job, {
         type: 'wait',
@@ -207,24 +218,24 @@ class CertificateKeeper {
     await ignoringChanges(() => client.delete(Secret, attemptKey(key)));
     const verdict = decide(job, { secret: made, attempt: undefined });
     const ends =
-      'untilMs' in verdict && verdict.untilMs !== undefined ? `, until ${dayOf(verdict.untilMs)}` : '';
-    const hint = 'own' in issuer ? ', which "gantry certificate root" shows' : '';
+      'untilMs' in verdict && verdict.untilMs !== undefined ? `, valid until ${dayOf(verdict.untilMs)}` : '';
+    const hint = 'own' in issuer ? ' (see "gantry certificate root")' : '';
     events.record(wanted.asker.object, {
       type: 'Normal',
       reason: 'CertificateIssued',
-      message: `Secret ${name} has a certificate for ${wanted.hosts.join(', ')} by ${signerOf(issuer.id)}${hint}${ends}`,
+      message: `Secret ${name} now has a certificate for ${wanted.hosts.join(', ')}, issued by ${signerOf(issuer.id)}${hint}${ends}`,
     });
     return this.#tell(job, verdict);
   }
 
-  /** Shows how it stands, and gives when to look again. */
+  /** Reports the certificate's status on the Ingress, and returns when to reconcile again. */
   async #tell({ key, wanted, context }: Job, verdict: Verdict): Promise<Result | undefined> {
     const { asker, problem } = wanted;
     const nowMs = context.clock.now();
     const name = nameOf(key);
     if (verdict.type === 'obtain') return { requeueAfterMs: soonMs };
     if (verdict.type === 'theirs') {
-      const message = `Secret ${name} is not the cluster's, and stays as it is: delete it, or name another, for a certificate that comes by itself`;
+      const message = `Secret ${name} is not managed by Gantry and will not be overwritten; to get an automatic certificate, delete it or use another secretName`;
       await this.#complain(
         key,
         { asker, reason: 'SecretExists', message, untilMs: verdict.untilMs },
@@ -233,11 +244,11 @@ class CertificateKeeper {
       return { requeueAfterMs: longestLookMs };
     }
     if (verdict.type === 'good') {
-      const message = `${name} by ${signerOf(verdict.signedBy)}, renewed from ${dayOf(verdict.renewMs)}${problem ? `; ${problem}` : ''}`;
+      const message = `${name} issued by ${signerOf(verdict.signedBy)}, renewal due ${dayOf(verdict.renewMs)}${problem ? `; ${problem}` : ''}`;
       await this.#show(key, { asker, short: `until ${dayOf(verdict.untilMs)}`, message }, context);
       return { requeueAfterMs: Math.min(longestLookMs, verdict.renewMs - nowMs) };
     }
-    const message = `${name}: ${verdict.message}; tried again at ${timestamp(verdict.tryMs)}`;
+    const message = `${name}: ${verdict.message}; retrying at ${timestamp(verdict.tryMs)}`;
     await this.#show(
       key,
       { asker, ...standingOf('failed', message, { untilMs: verdict.untilMs, nowMs }) },
@@ -246,7 +257,10 @@ class CertificateKeeper {
     return { requeueAfterMs: Math.max(1, Math.min(longestLookMs, verdict.tryMs - nowMs)) };
   }
 
-  /** Once, as long as it stays the same. */
+  /**
+   * Reports a problem in the Ingress's status annotation, and records a Warning event unless the message is
+   * unchanged.
+   */
   async #complain(
     key: string,
     {
@@ -271,12 +285,16 @@ class CertificateKeeper {
     this.#standings.set(key, standing);
     const ingress = context.cache(Ingress).get(keyOf(asker.object)) ?? (asker.object as Ingress);
     const standings = [...new Set(secretsOf(ingress))].map((each) => this.#standings.get(each));
-    // After a start, those of its other Secrets come in a moment.
+    // After a restart, wait until the Ingress's other Secrets have been reconciled too, which happens
+    // shortly.
     if (standings.every((each) => each !== undefined))
       await writeStanding({ ...asker, object: ingress }, textOf(standings), context);
   }
 
-  /** Nobody wants it to be kept: the Secret stays, as whoever makes the Ingress anew has it at once. */
+  /**
+   * Cleans up when no Ingress needs the certificate any more. The Secret is retained, so that a recreated
+   * Ingress can use it immediately.
+   */
   async #letGo(key: string, context: ReconcileContext): Promise<Result | undefined> {
     const { cache, client, clock, events } = context;
     this.#standings.delete(key);
@@ -303,7 +321,7 @@ function decide(
 }
 
 function signerOf(issuer: string): string {
-  if (issuer.startsWith(ownIssuer)) return "the cluster's own authority";
+  if (issuer.startsWith(ownIssuer)) return "the cluster's ingress CA";
   return URL.canParse(issuer) ? new URL(issuer).host : issuer;
 }
 

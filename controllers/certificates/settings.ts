@@ -1,4 +1,7 @@
-/** Where certificates come from, as the operator has written it into the ConfigMap `gantry-acme`. Nothing is asked before somebody has. Pure. */
+/**
+ * Parses the ACME settings in the ConfigMap `gantry-acme`. No ACME server is contacted until the operator
+ * creates that ConfigMap. Pure functions.
+ */
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ConfigMap } from '../../api/kinds/resources.ts';
 import { certificatesIn, readCertificate } from '../../api/meta/certificates/certificate.ts';
@@ -11,15 +14,18 @@ export interface AcmeSettings {
   email?: string | undefined;
   agreesToTerms: boolean;
   ca?: string | undefined;
-  /** Of the key by which the authority knows its customer. */
+  /** The key ID for external account binding (EAB). */
   bindingKeyId?: string | undefined;
-  /** Sets and removes TXT records: the file name of a program of the operator. */
+  /** The file name of the operator's program that sets and removes DNS-01 TXT records. */
   dnsProgram?: string | undefined;
-  /** For hosts that are no wildcards. */
+  /** The challenge type for non-wildcard hosts. Wildcards always use dns-01. */
   challenge: ChallengeType;
 }
 
-/** `problem`: what is wrong with it, with the place. Undefined: the cluster's own authority signs. */
+/**
+ * Returns the ACME settings, or a `problem` that names the invalid key. Returns undefined if the ConfigMap
+ * does not exist, in which case the cluster's own CA is used.
+ */
 export function settingsIn(record: ConfigMap | undefined): AcmeSettings | { problem: string } | undefined {
   if (!record) return undefined;
   const data = record.data ?? {};
@@ -30,7 +36,7 @@ export function settingsIn(record: ConfigMap | undefined): AcmeSettings | { prob
   });
   const unknown = Object.keys(data).find((key) => !Object.hasOwn(checks, key));
   if (unknown !== undefined)
-    wrong.push(`data.${unknown} means nothing: there is ${Object.keys(checks).join(', ')}`);
+    wrong.push(`data.${unknown} is not a known key; valid keys are ${Object.keys(checks).join(', ')}`);
   if (wrong[0]) return { problem: `ConfigMap ${acmeRecord.namespace}/${acmeRecord.name}: ${wrong[0]}` };
   return {
     directory: text('directory') ?? '',
@@ -48,7 +54,7 @@ type Check = (value: string | undefined) => string | undefined | false;
 const checks: Record<string, Check> = {
   directory: (value) => !isHttpsUrl(value) && 'must be the https URL of an ACME directory',
   email: (value) =>
-    value !== undefined && !/^[^\s@,?]+@[^\s@,?]+$/.test(value) && 'must be one e-mail address',
+    value !== undefined && !/^[^\s@,?]+@[^\s@,?]+$/.test(value) && 'must be a single email address',
   'agree-to-terms': (value) => ![undefined, 'true', 'false'].includes(value) && 'must be true or false',
   'ca.crt': (value) => value !== undefined && certificateProblem(value),
   'eab-key-id': () => undefined,
@@ -64,7 +70,7 @@ function certificateProblem(pem: string): string | undefined {
   try {
     for (const each of found) readCertificate(each);
   } catch (error) {
-    return `cannot be read: ${messageOf(error)}`;
+    return `is not a valid certificate: ${messageOf(error)}`;
   }
-  return found.length === 0 ? 'must be a certificate in PEM' : undefined;
+  return found.length === 0 ? 'must be a PEM-encoded certificate' : undefined;
 }

@@ -1,4 +1,4 @@
-/** Keys and requests for certificates of hosts. */
+/** Generates private keys and certificate signing requests for ingress hosts. */
 import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
 import {
   generateKeys,
@@ -8,12 +8,15 @@ import {
   signingAlgorithm,
 } from '../../api/meta/certificates/x509.ts';
 
-/** PEM, P-256. */
+/** Returns a new P-256 private key in PEM format. */
 export async function newKey(): Promise<string> {
   return `${await privateKeyPem(await loadX509(), await generateKeys())}\n`;
 }
 
-/** PKCS #10, DER. The hosts are alternative names alone: nobody looks for them elsewhere, and a common name has but 64 characters. */
+/**
+ * Returns a DER-encoded PKCS #10 request. The hosts appear only as subject alternative names, because clients
+ * ignore the common name and it is limited to 64 characters.
+ */
 export async function requestFor(hosts: readonly string[], keyPem: string): Promise<Buffer> {
   const x509 = await loadX509();
   const privateKey = createPrivateKey(keyPem);

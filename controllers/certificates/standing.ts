@@ -1,4 +1,7 @@
-/** How far the certificates of an Ingress are, in its annotation: in short for `kubectl get`, then in full for `describe`. */
+/**
+ * The certificate status of an Ingress, stored in an annotation: a short form for `kubectl get`, followed by
+ * the full message for `describe`.
+ */
 import { certificateStatusAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -6,14 +9,17 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import type { Asker } from './wanted-certificate.ts';
 
 export interface Standing {
-  /** `until 2027-03-24`, `waiting`, `failed`. */
+  /** The short form: `until 2027-03-24`, `waiting` or `failed`. */
   short: string;
   message: string;
 }
 
 export const dayOf = (ms: number): string => timestamp(ms).slice(0, 10);
 
-/** While a certificate is good, its end is what people want to know; what is wrong stands behind it. */
+/**
+ * Returns the status of a certificate that could not be issued yet. While the old certificate is valid, the
+ * short form shows its expiry date and only the message shows the problem.
+ */
 export function standingOf(
   state: 'waiting' | 'failed',
   message: string,
@@ -26,14 +32,17 @@ export function standingOf(
   };
 }
 
-/** The worst comes first, as a column has room for no more; then what ends first. */
+/**
+ * Formats the statuses as the annotation value. Only the first fits in a table column, so failures sort
+ * first, then waiting certificates, then the earliest expiry.
+ */
 export function textOf(standings: readonly Standing[]): string {
   const rank = ({ short }: Standing): string => ({ failed: '0', waiting: '1' })[short] ?? short;
   const sorted = [...standings].sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
   return `${sorted[0]?.short}: ${sorted.map(({ message }) => message).join('; ')}`;
 }
 
-/** `text` undefined: nothing is said any more. */
+/** Writes the status annotation, or removes it if `text` is undefined. */
 export async function writeStanding(
   { resource, object }: Asker,
   text: string | undefined,

@@ -1,4 +1,8 @@
-/** Which certificate a Secret is to have, by what names it: Ingresses today. A host gets one certificate, for whoever named it first. Pure. */
+/**
+ * Determines which hosts a Secret's certificate should cover, from the objects that reference the Secret
+ * (currently only Ingresses). Each host gets one certificate, which goes to the oldest Ingress that lists it.
+ * Pure functions.
+ */
 import { automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { Ingress, type Resource } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
@@ -7,7 +11,7 @@ import { byAge } from '../by-age.ts';
 import { isAutomatic } from '../ingress/decide-routes.ts';
 import { HostOwners } from '../ingress/host-owners.ts';
 
-/** Whose certificate it is: is told of it in events, and shows how far it is. */
+/** The object that requested a certificate. It receives the events and the status annotation. */
 export interface Asker {
   resource: Resource<KubeObject>;
   object: KubeObject;
@@ -16,7 +20,7 @@ export interface Asker {
 export interface WantedCertificate {
   asker: Asker;
   hosts: readonly string[];
-  /** Why not all hosts that are named can be in it. */
+  /** Why some of the listed hosts cannot be included in the certificate. */
   problem?: string;
 }
 
@@ -26,7 +30,10 @@ interface Named {
   secret: string;
 }
 
-/** `served`: all Ingresses of our classes. Undefined when nobody wants the Secret to be kept. */
+/**
+ * Returns the desired certificate for the Secret, or undefined if no Ingress requests an automatic one.
+ * `served` holds all Ingresses of Gantry's ingress classes.
+ */
 export function wantedCertificate(secret: string, served: readonly Ingress[]): WantedCertificate | undefined {
   const askers = served.filter(
     (ingress) => isAutomatic(ingress) && namedBy(ingress).some((each) => each.secret === secret),
@@ -45,11 +52,14 @@ export function wantedCertificate(secret: string, served: readonly Ingress[]): W
     else hosts.push(host);
   }
   if (asked.length === 0)
-    problems.push(`no host is named for Secret ${secret.split('/')[1]}: add it to spec.tls`);
+    problems.push(`no hosts are listed for Secret ${secret.split('/')[1]}; add them to spec.tls`);
   return { asker, hosts, ...(problems[0] ? { problem: problems[0] } : {}) };
 }
 
-/** What its entries for TLS name; one without hosts is for those of the rules. */
+/**
+ * Returns the Secret and hosts of each `spec.tls` entry. An entry without hosts covers the hosts of the
+ * Ingress's rules.
+ */
 function namedBy(ingress: Ingress): Named[] {
   const { metadata, spec } = ingress;
   const ofRules = (spec?.rules ?? []).flatMap(({ host }) => host || []);
@@ -65,7 +75,7 @@ function problemOf(
   served: readonly Ingress[],
 ): string | undefined {
   if (dnsSubdomainError(host.replace(/^\*\./, '')) !== undefined)
-    return `${JSON.stringify(host)} is no host name`;
+    return `${JSON.stringify(host)} is not a valid host name`;
   const rival = owners.rivalOf(ingress, host);
   if (rival)
     return `host ${host} belongs to the namespace of Ingress ${keyOf(rival.ingress)}, which claimed it first`;
@@ -78,14 +88,14 @@ function problemOf(
     .sort((left, right) => byAge(left.ingress, right.ingress));
   const own = named.find((each) => each.ingress.metadata.namespace === ingress.metadata.namespace);
   return own && own.secret !== secret
-    ? `host ${host} has the certificate in Secret ${own.secret.split('/')[1]}, which Ingress ${keyOf(own.ingress)} names: name it here too`
+    ? `host ${host} already has a certificate in Secret ${own.secret.split('/')[1]}, used by Ingress ${keyOf(own.ingress)}; use the same secretName in this Ingress`
     : undefined;
 }
 
-/** One that says something else than we know is to hear of it. */
+/** Returns an error message if the Ingress's certificate annotation has an unsupported value. */
 export function unknownWish({ metadata }: Ingress): string | undefined {
   const wish = metadata.annotations?.[certificateAnnotation];
   return wish === undefined || wish === automatic
     ? undefined
-    : `${certificateAnnotation}: ${JSON.stringify(wish)} means nothing: write ${automatic}`;
+    : `annotation ${certificateAnnotation} has the unsupported value ${JSON.stringify(wish)}; set it to "${automatic}"`;
 }

@@ -1,9 +1,10 @@
 /**
- * What to do about the EndpointSlices of a service or a job, as a pure function. An endpoint stays in the slice it
- * is in; new ones go where something changes anyway, then where there is room, then into new slices: few
- * writes, and each watched by every node.
+ * Computes the changes to the EndpointSlices of a Service or job. An existing endpoint stays in its slice.
+ * New endpoints go first into slices that change anyway, then into slices with free capacity, then into new
+ * slices. This minimizes writes, which matters because every node watches them. Pure functions.
  *
- * Invariant: slice names follow from the owner, the ports and a number, so what is done twice is done once.
+ * Invariant: a slice's name is derived from its owner, its ports and a sequence number, so repeating a create
+ * is idempotent.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -19,19 +20,20 @@ export type Action =
   | { do: 'update'; slice: EndpointSlice; endpoints: Endpoint[] }
   | { do: 'delete'; slice: EndpointSlice };
 
-/** Whose slices: a service's, a job's, or those of the peers that a network policy names. */
+/** The owner of a set of EndpointSlices: a Service, a job, or a peer selector of a NetworkPolicy. */
 export interface SliceOwner {
-  /** Absent: no object owns them. */
+  /** The owner's UID. Unset if the slices have no owner object. */
   uid?: string;
-  /** Names of its slices begin with it. */
+  /** The name prefix of the owner's slices. */
   prefix: string;
-  /** On all of its slices, and on nobody else's. */
+  /** The labels that identify the owner's slices. No other slice has all of them. */
   labels: Readonly<Record<string, string>>;
 }
 
 /**
- * `slices` are all of the namespace. Those left from an earlier owner of the same name go. Deletions come last: nobody
- * is missing meanwhile.
+ * Returns the actions that bring the owner's slices to the desired state. `slices` holds all slices in the
+ * namespace. Slices left by an earlier owner with the same name are deleted. Deletions come last, so that no
+ * endpoint is temporarily missing.
  */
 export function decideEndpoints(
   owner: SliceOwner,
@@ -75,7 +77,7 @@ function decideGroup(
   const drafts = slices.map((slice): Draft => {
     const kept = slice.endpoints.flatMap((endpoint) => {
       const wanted = missing.get(identityOf(endpoint));
-      // One in two slices, left from a write cut short, stays in the first.
+      // An interrupted update can leave an endpoint in two slices. Keep it only in the first.
       missing.delete(identityOf(endpoint));
       return wanted ? [wanted] : [];
     });
@@ -85,7 +87,10 @@ function decideGroup(
   return drafts.flatMap((draft) => actionOf(draft, group));
 }
 
-/** Puts the endpoints where something changes anyway, then where there is most in already, then into new drafts. */
+/**
+ * Adds the endpoints first to slices that change anyway, then to the fullest slices with free capacity, then
+ * to new slices.
+ */
 function fill(drafts: Draft[], endpoints: readonly Endpoint[], names: Iterator<string>): void {
   const open = drafts.filter((draft) => draft.endpoints.length < maxEndpointsPerSlice);
   open.sort(
@@ -103,13 +108,14 @@ function fill(drafts: Draft[], endpoints: readonly Endpoint[], names: Iterator<s
   }
 }
 
-/** `web-4f2a9c01-0`, `-1`, …: those no slice has yet. */
+/** Yields unused slice names: `web-4f2a9c01-0`, `web-4f2a9c01-1`, and so on. */
 function* sliceNames(
   { prefix }: SliceOwner,
   { addressType, ports }: EndpointGroup,
   slices: readonly EndpointSlice[],
 ): Generator<string> {
-  // Those of IPv4 are called as they were when there were no others.
+  // The hash omits the address type for IPv4, so that those slices keep the names they had before IPv6
+  // support.
   const said = addressType === 'IPv4' ? ports : [addressType, ports];
   const hash = createHash('sha256').update(JSON.stringify(said)).digest('hex').slice(0, 8);
   const taken = new Set(slices.map((slice) => slice.metadata.name));

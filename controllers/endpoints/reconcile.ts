@@ -1,7 +1,7 @@
 /**
- * The endpoints controllers: keep the EndpointSlices of every service, and of every job whose tasks have
- * ports, as `decideEndpoints` wants them. The first are Kubernetes'; the second are where the names of tasks
- * come from.
+ * The endpoints controllers maintain the EndpointSlices of every Service, and of every job whose tasks
+ * declare ports, as computed by `decideEndpoints`. Service slices work as in Kubernetes. Job slices provide
+ * the DNS names of individual tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isMarked } from '../../api/kinds/disruptions/stand-in.ts';
@@ -27,7 +27,10 @@ import { isMember, wantedGroups, wantedGroupsOfJob, writtenGroups } from './want
 const whenFactsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 
-/** A reconcile looks at all tasks of the service or job, and each of them may be changing. */
+/**
+ * How long to batch changes. A reconcile reads all tasks of the Service or job, and many of them may change
+ * at once.
+ */
 const gatherMs = 50;
 const bySharedNode = 'node whose network it uses';
 
@@ -49,7 +52,10 @@ export const jobEndpointsController = controller(Job)
   .options({ name: 'job-endpoints', gatherMs })
   .reconcile(reconcileJob);
 
-/** Its own, and those of other namespaces that could point at its ports of the node. */
+/**
+ * Returns the Services that select the task, and the Services in other namespaces that could target the
+ * task's host ports.
+ */
 function affectedServices(task: Task, caches: Caches): string[] {
   const neighbours = taskHostPorts(task.spec).length > 0 ? neighboursOf(task, caches) : [];
   const others = neighbours.filter(({ metadata }) => metadata.namespace !== task.metadata.namespace);
@@ -65,7 +71,7 @@ function servicesOf(task: Task, caches: Caches): string[] {
   return services.filter((service) => isMember(service, task)).map(keyOf);
 }
 
-/** What of a task endpoints are made of: reports about anything else wake nobody. */
+/** Returns the task fields that affect endpoints. Changes to other fields do not trigger a reconcile. */
 function factsOf(task: Task): unknown {
   const { metadata, spec, status } = task;
   const isReady = isConditionTrue(status.conditions, 'Ready');
@@ -92,7 +98,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   let problem: string | undefined;
   const mayPublish = (task: Task, port: EndpointPort): boolean => {
     if (!isForeignPort(task, port, () => neighboursOf(task, { cache }))) return true;
-    problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is not published: the task shares the network of node ${task.spec.nodeName}, where a task of another namespace has that port. Declare the port in the container, or set hostNetwork: false`;
+    problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is not published: the task uses the host network of node ${task.spec.nodeName}, where a task in another namespace uses that port. Declare the port in the container, or set hostNetwork: false`;
     return false;
   };
   const groups = isLeft

@@ -1,4 +1,7 @@
-/** Carries out what was decided about slices. What came or went meanwhile is no error: its event brings the owner back. */
+/**
+ * Applies EndpointSlice changes. A slice that was concurrently created or deleted is not an error, because
+ * its watch event requeues the owner.
+ */
 import { EndpointSlice } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
@@ -7,16 +10,16 @@ import type { Action } from './decide.ts';
 
 export interface SliceWriter {
   client: Client;
-  /** Absent: nobody; then `namespace` says where they are. */
+  /** The object that owns the slices. If unset, the slices have no owner and are created in `namespace`. */
   owner?: KubeObject;
   namespace?: string;
-  /** Of new slices. */
+  /** The labels to set on new slices. */
   labels: Readonly<Record<string, string>>;
 }
 
 /**
- * In their order. Versions and names are compared: a cache that is behind makes no wrong slice. Throws ApiError
- * Conflict, which is tried again, when a slice has changed.
+ * Applies the actions in order. The API server checks resource versions and names, so a stale cache cannot
+ * produce a wrong slice. Throws ApiError Conflict if a slice has changed; the reconcile is then retried.
  */
 export async function writeSlices(writer: SliceWriter, actions: readonly Action[]): Promise<void> {
   for (const action of actions) {

@@ -1,10 +1,10 @@
 /**
- * The endpoints a service should have: what its tasks are now. Pure.
+ * Computes the desired endpoints of a Service from the current state of its tasks. Pure functions.
  *
- *   task, not over, with an address → endpoint
- *     ready        its Ready condition, unless it is being deleted, or leaves and has a stand-in that is ready
- *     serving      the same, also while it is being deleted
- *     terminating  being deleted
+ * Every task that has an address and has not terminated becomes an endpoint, with these conditions:
+ * - ready: the task is Ready, is not being deleted, and has not been superseded by a ready replacement.
+ * - serving: the task is Ready, even if it is being deleted.
+ * - terminating: the task is being deleted.
  */
 
 import { relievedTasks } from '../../api/kinds/disruptions/stand-in.ts';
@@ -18,7 +18,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts';
 import { type Family, familyNames, familyOf } from '../../lib/ip-address.ts';
 
-/** Endpoints that share their ports and their IP family: they can be in one slice. */
+/** Endpoints with the same ports and IP family, which can therefore share an EndpointSlice. */
 export interface EndpointGroup {
   addressType: EndpointSlice['addressType'];
   ports: EndpointPort[];
@@ -26,8 +26,8 @@ export interface EndpointGroup {
 }
 
 /**
- * In the order of their tasks' names; tasks whose ports have different numbers are in different groups. Each task is there with its
- * address of each family that the service has. `mayPublish`: false for a port that is not the task's own.
+ * Returns the Service's endpoints, sorted by task name and grouped by port numbers. Each task appears once
+ * for each IP family of the Service. `mayPublish` returns false for a port that belongs to another task.
  */
 export function wantedGroups(
   service: Service,
@@ -48,7 +48,10 @@ export function wantedGroups(
 
 const bothFamilies: readonly Family[] = [4, 6];
 
-/** The tasks of a job under their indexes, with the ports of their containers: what `0.web.default.task.…` leads to. */
+/**
+ * Returns the endpoints of a job's tasks, with the task index as hostname and the container ports. DNS names
+ * such as `0.web.default.task.…` resolve to them.
+ */
 export function wantedGroupsOfJob(tasks: readonly Task[]): EndpointGroup[] {
   return bothFamilies.flatMap((family) =>
     grouped(tasks, family, (task, address) => ({
@@ -83,7 +86,10 @@ function isReady({ metadata, status }: Task): boolean {
   return isRunning && isConditionTrue(status.conditions, 'Ready');
 }
 
-/** Of a service without a selector: what somebody has written. Ready ones and others are together, as in a slice. */
+/**
+ * Converts the manually managed Endpoints object of a Service without a selector. Ready and not-ready
+ * addresses share a group, as they do in an EndpointSlice.
+ */
 export function writtenGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
   return subsets.flatMap(({ addresses = [], notReadyAddresses = [], ports = [] }) => {
     const all = [
@@ -119,7 +125,10 @@ function ownPortsOf({ spec }: Task): EndpointPort[] {
   );
 }
 
-/** A service without a selector has its endpoints from somebody else. */
+/**
+ * Returns whether the Service selects the task. A Service without a selector selects none, because its
+ * endpoints are managed externally.
+ */
 export function isMember({ metadata, spec }: Service, task: Task): boolean {
   const { selector = {}, type } = spec;
   if (type === 'ExternalName' || Object.keys(selector).length === 0) return false;

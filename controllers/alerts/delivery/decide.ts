@@ -1,30 +1,34 @@
 /**
- * When a receiver is told, and what has become of it. Pure, from what the statuses of its objects say alone: a storm makes one
- * message, and the next a minute later; a receiver that fails is tried ever less often.
+ * Decides when to notify a receiver, and records the result of each attempt. Uses only the objects' statuses.
+ * A burst of alerts is batched into one message, and the next message follows a minute later at the earliest.
+ * A failing receiver is retried with exponential backoff. Pure functions.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Told } from './message.ts';
 
-/** One trouble seldom comes alone. */
+/** How long to wait before sending, so that related alerts are batched into one message. */
 const gatherMs = 5_000;
 const pauseMs = 60_000;
 const firstRetryMs = 10_000;
 const mostRetryMs = 600_000;
 const giveUpMs = 24 * 3_600_000;
-/** As many make a day, whatever the clock says. */
+/** This many attempts take about a day, so retries stop even if the clock is wrong. */
 const mostAttempts = 150;
 
 export interface Delivery {
-  /** Not yet told. */
+  /** The notifications that have not been sent yet. */
   pending: Told[];
-  /** Until they are due. */
+  /** The time until the pending notifications should be sent. */
   waitMs: number;
 }
 
-/** `all`: everything that one receiver was or is to be told. */
+/**
+ * Returns the pending notifications and when to send them. `all` holds every notification of one receiver,
+ * sent or not.
+ */
 export function decideDelivery(all: readonly Told[], nowMs: number): Delivery {
-  // What is of the future is of a clock that was wrong then: it silences nobody.
+  // A future timestamp was written by a wrong clock. Ignore it, so that it cannot delay notifications.
   const past = (time = ''): number => {
     const ms = Date.parse(time) || 0;
     return ms > nowMs ? 0 : ms;
@@ -42,7 +46,7 @@ export function decideDelivery(all: readonly Told[], nowMs: number): Delivery {
 
 export interface Outcome {
   isSent: boolean;
-  /** Why not; or who did not get what others got. */
+  /** Why sending failed or, after a partial success, which recipients were rejected. */
   error?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Sends a message through the mail server that the Secret `gantry-mail` in kube-system names. */
+/** Sends an email through the SMTP server that is configured in the Secret kube-system/gantry-mail. */
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
@@ -7,7 +7,7 @@ import { textsOf } from './secret-texts.ts';
 
 export interface Mail {
   to: readonly string[];
-  /** Tells repeats. */
+  /** Used in the Message-ID header, so that recipients can detect duplicates. */
   id: string;
   subject: string;
   text: string;
@@ -18,11 +18,14 @@ export interface MailLimits {
   timeoutMs: number;
 }
 
-/** Of `ops@example.com`, and of `Gantry <ops@example.com>`. */
+/** Matches the domain in `ops@example.com` and in `Gantry <ops@example.com>`. */
 const domainOf = /@([^@>\s]+)>?\s*$/;
 const secretKey = { namespace: systemNamespace, name: 'gantry-mail' };
 
-/** Resolves with whom the server refused, if it took others. Throws an error that says why it did not go. */
+/**
+ * Sends the email. If the server rejected only some recipients, returns a message that lists them. Throws an
+ * error with the cause if the email was not sent at all.
+ */
 export async function sendMail(
   { to, id, subject, text }: Mail,
   { client, timeoutMs }: MailLimits,
@@ -38,13 +41,13 @@ export async function sendMail(
       ? {}
       : {
           auth: { user: decodeURIComponent(username), pass: decodeURIComponent(password) },
-          // Else whoever is on the way could say that the server has none, and read the password.
+          // Otherwise a man in the middle could strip STARTTLS and read the password.
           requireTLS: true,
         }),
     connectionTimeout: timeoutMs,
     greetingTimeout: timeoutMs,
     socketTimeout: timeoutMs,
-    // What users wrote is text: it names no files or addresses to send along.
+    // The content comes from users, so it must not be able to attach local files or URLs.
     disableFileAccess: true,
     disableUrlAccess: true,
   });
@@ -59,25 +62,30 @@ export async function sendMail(
       messageId,
       headers: { 'Auto-Submitted': 'auto-generated' },
     });
-    return rejected.length === 0 ? undefined : `the mail server refused ${rejected.join(', ')}`;
+    return rejected.length === 0
+      ? undefined
+      : `the mail server rejected these recipients: ${rejected.join(', ')}`;
   } finally {
     transport.close();
   }
 }
 
 async function serverOf(client: Client): Promise<{ url: string; from: string }> {
-  const where = `secret ${secretKey.namespace}/${secretKey.name}`;
+  const where = `Secret ${secretKey.namespace}/${secretKey.name}`;
   const secret = await client.get(Secret, secretKey).catch((error: unknown) => {
     if (!hasReason(error, 'NotFound')) throw error;
-    throw new ApiError('NotFound', `there is no ${where}: it says which mail server to use`);
+    throw new ApiError(
+      'NotFound',
+      `${where} not found; create it with the keys "url" and "from" to configure the mail server`,
+    );
   });
   const { url = '', from = '' } = textsOf(secret);
   if (!URL.canParse(url) || !/^smtps?:$/.test(new URL(url).protocol) || new URL(url).hostname === '')
     throw new ApiError(
       'BadRequest',
-      `${where} wants a key url such as smtp://user:password@mail.example.com:587`,
+      `${where} must have a key "url" with an SMTP URL, such as smtp://user:password@mail.example.com:587`,
     );
   if (!domainOf.test(from))
-    throw new ApiError('BadRequest', `${where} wants a key from: the address that mail comes from`);
+    throw new ApiError('BadRequest', `${where} must have a key "from" with the sender's email address`);
   return { url, from };
 }

@@ -1,4 +1,6 @@
-/** What receivers read: one message for all that is to be told them at a moment. */
+/**
+ * Builds the message that a receiver gets. One message covers all of the receiver's pending notifications.
+ */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../api/kinds/names.ts';
@@ -9,9 +11,9 @@ export interface Told {
   notification: Notification;
 }
 
-/** One of them, as JSON has it. */
+/** A single alert, as it appears in the JSON body of a webhook request. */
 export interface AlarmFields {
-  /** The same whenever the same alarm is sent again. */
+  /** Stays the same when the alert is resent, so that receivers can deduplicate. */
   id: string;
   on: string;
   kind: string;
@@ -20,26 +22,31 @@ export interface AlarmFields {
   reason: string;
   message: string;
   since: string;
-  /** Of `Recovered`: after what, but for what it still has for another reason. */
+  /**
+   * For `Recovered`: the alert types that were resolved. Excludes types that are still active for another
+   * reason.
+   */
   after?: string[];
-  /** What to type next. */
+  /** A suggested `gantry` command for investigating the alert. */
   command: string;
 }
 
 export interface Message {
   id: string;
-  /** In a line. */
+  /** A one-line summary. */
   title: string;
   text: string;
   alarms: AlarmFields[];
-  /** Alarms that it counts and does not list. */
+  /** The number of further alerts that did not fit into `alarms`. */
   more: number;
 }
 
 const mostListed = 50;
 const mostNamed = 20;
 
-/** `all`: at least one, of one namespace. */
+/**
+ * Builds one message from the notifications in `all`, which must be non-empty and belong to one namespace.
+ */
 export function messageOf(all: readonly Told[]): Message {
   const alarms = all.slice(0, mostListed).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
@@ -86,7 +93,7 @@ const verbs: Record<string, string> = {
   Recovered: 'recovered',
 };
 
-/** `CronJob` as `cron job`. */
+/** Converts a kind to lowercase words: `CronJob` becomes `cron job`. */
 function wordsOf(kind: string): string {
   return kind.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
 }

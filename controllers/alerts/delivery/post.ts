@@ -1,6 +1,6 @@
 /**
- * Posts JSON to an address that a user of a namespace has named. No redirect is followed, and nobody is told what the answer
- * said: either would show the user what only the control plane can reach.
+ * Posts JSON to a user-supplied URL. Redirects are not followed and the response body is never exposed,
+ * because either would give the user access to endpoints that only the control plane can reach (SSRF).
  */
 import { request as plainRequest, validateHeaderName, validateHeaderValue } from 'node:http';
 import { request as secureRequest } from 'node:https';
@@ -16,14 +16,14 @@ export interface Post {
   signal: AbortSignal;
 }
 
-/** They say where the message ends and for whom it is. */
+/** Headers that users may not set, because they control request framing and routing. */
 const ownHeaders =
   /^(host|connection|content-length|content-type|transfer-encoding|upgrade|te|trailer|expect)$/i;
 
-/** Throws an error that says why it did not arrive. */
+/** Sends the request. Throws an error with the cause if it was not delivered. */
 export async function post({ url, headers, body, outgoing, signal }: Post): Promise<void> {
   const problem = urlProblem(url);
-  if (problem) throw new ApiError('BadRequest', `its url ${problem}`);
+  if (problem) throw new ApiError('BadRequest', `the receiver's URL ${problem}`);
   for (const [name, value] of Object.entries(headers)) checkHeader(name, value);
   const address = new URL(url);
   const { protocol, hostname, host } = address;
@@ -52,8 +52,12 @@ export async function post({ url, headers, body, outgoing, signal }: Post): Prom
     request.end(text);
   });
   if (status >= 300 && status < 400)
-    throw new ApiError('ServiceUnavailable', `answered with ${status}: redirects are not followed`);
-  if (status < 200 || status >= 300) throw new ApiError('ServiceUnavailable', `answered with ${status}`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `the receiver responded with HTTP ${status}; redirects are not followed`,
+    );
+  if (status < 200 || status >= 300)
+    throw new ApiError('ServiceUnavailable', `the receiver responded with HTTP ${status}`);
 }
 
 function checkHeader(name: string, value: string): void {
@@ -61,11 +65,14 @@ function checkHeader(name: string, value: string): void {
     validateHeaderName(name);
     validateHeaderValue(name, value);
   } catch {
-    throw new ApiError('BadRequest', `the key ${JSON.stringify(name)} of its secret makes no header`);
+    throw new ApiError(
+      'BadRequest',
+      `key ${JSON.stringify(name)} in the receiver's Secret is not a valid HTTP header; check its name and value`,
+    );
   }
   if (ownHeaders.test(name))
     throw new ApiError(
       'BadRequest',
-      `the key ${JSON.stringify(name)} of its secret is a header that is set here`,
+      `key ${JSON.stringify(name)} in the receiver's Secret is a reserved HTTP header; remove it`,
     );
 }

@@ -1,6 +1,7 @@
 /**
- * Tells receivers what the statuses of their objects say is to be told, and writes there how that ended. Whoever dies in
- * between tells it again, with the same ids.
+ * The alert delivery controller sends the pending notifications in objects' statuses to their receivers, and
+ * records the result in the same statuses. If it crashes between the two steps, it resends the notifications
+ * with the same IDs.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
@@ -26,12 +27,18 @@ import { type Send, send as sendToReceiver } from './send.ts';
 const kinds = [Job, CronJob, Probe] as readonly Resource<Alarmed>[];
 
 export interface DeliveryOptions {
-  /** What may be called although it is a machine itself; default: nothing. */
+  /**
+   * The addresses of cluster machines that receivers may use, although they are blocked by default. Defaults
+   * to none.
+   */
   allowed?: AddressGuardOptions['allowed'];
   send?: Send;
 }
 
-/** Receivers that are called at once: who does not answer holds up nobody else, in whichever namespace. */
+/**
+ * The number of receivers that are called concurrently. It is high so that an unresponsive receiver does not
+ * delay others, in any namespace.
+ */
 const concurrency = 256;
 const mostOfNamespace = 16;
 const busyMs = 1_000;
@@ -78,7 +85,10 @@ const keyFor = (namespace = '', receiver: string): string =>
 interface Means {
   allowed: DeliveryOptions['allowed'];
   send: Send;
-  /** Attempts by receiver that no status says yet, as the API server could not be reached: what was told is not told again. */
+  /**
+   * Attempts, by receiver, that could not be recorded in a status yet because the API server was unreachable.
+   * Remembering them avoids sending duplicates.
+   */
   unwritten: Map<string, Attempt>;
 }
 
@@ -103,7 +113,8 @@ async function deliver(
         .flatMap((object) => toldOf(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
-    // Objects that are being deleted may wait, and name it no more: they hold up no others.
+    // An object that is being deleted can have pending notifications for a receiver that it no longer lists.
+    // Skip such objects, so that they do not block the others.
     const told = pending.filter(({ object }) => receiverIn(object, receiver));
     const known = told[0] && receiverIn(told[0].object, receiver);
     if (!known) return undefined;
@@ -119,13 +130,13 @@ async function deliver(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: wordsOf(wordsOfError(thrown)) }),
     );
-    // That was no fault of the receiver.
+    // The reconcile was cancelled, so this does not count as a failed attempt.
     if (!outcome.isSent && signal.aborted) return undefined;
     unwritten.set(key, { told, outcome, atMs: clock.now() });
   }
   await noteAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // What came meanwhile.
+  // If this run only recorded an earlier attempt, requeue to send the notifications that arrived since.
   return before && { requeueAfterMs: busyMs };
 }
 
@@ -149,7 +160,10 @@ async function noteAttempt(attempt: Attempt, client: Client): Promise<void> {
   await Promise.all(Array.from({ length: writesAtOnce }, write));
 }
 
-/** Others write the same status: over what there is now, until it is in. */
+/**
+ * Records the attempt in the object's status. Other controllers write the same status, so a conflict is
+ * retried on the latest version until the write succeeds.
+ */
 async function noteIn(object: Alarmed, { told, outcome, atMs }: Attempt, client: Client): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;
   const own = told.filter((each) => each.object === object).map(({ notification }) => notification);

@@ -1,4 +1,4 @@
-/** The values of a Secret as text, without the line end that editors leave. */
+/** Returns a Secret's values as strings, without the trailing newline that editors add. */
 import type { Secret } from '../../../api/kinds/resources.ts';
 
 export function textsOf({ data = {} }: Secret): Record<string, string> {

@@ -1,4 +1,4 @@
-/** Sends a message to a receiver, in the receiver's form. */
+/** Sends a message to a receiver in the receiver's format: email, webhook or Alertmanager. */
 import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
@@ -11,7 +11,7 @@ import { post } from './post.ts';
 import { textsOf } from './secret-texts.ts';
 
 export interface Way {
-  /** Whose Secrets the receiver names. */
+  /** The namespace in which the receiver's Secrets are looked up. */
   namespace: string;
   client: Client;
   outgoing: Outgoing;
@@ -19,10 +19,13 @@ export interface Way {
   signal: AbortSignal;
 }
 
-/** For a receiver that does not answer. */
+/** How long to wait for a receiver to respond. */
 const timeoutMs = 10_000;
 
-/** Resolves with who did not get it, if others did. Throws an error that says why it did not arrive. */
+/**
+ * Sends a message. If only some recipients were rejected, returns a message that lists them. Throws an error
+ * with the cause if the message was not delivered at all.
+ */
 export type Send = (receiver: Receiver, message: Message, way: Way) => Promise<string | undefined>;
 
 export const send: Send = async ({ webhook, email, alertmanager }, message, way) => {
@@ -46,7 +49,7 @@ export const send: Send = async ({ webhook, email, alertmanager }, message, way)
     return undefined;
   } catch (error) {
     if (signal.aborted && !way.signal.aborted)
-      throw new ApiError('Timeout', `gave no answer within ${timeoutMs / 1000} s`);
+      throw new ApiError('Timeout', `the receiver did not respond within ${timeoutMs / 1000} s`);
     throw error;
   }
 };
@@ -58,24 +61,30 @@ async function secretOf(
   if (name === undefined) return {};
   const secret = await client.get(Secret, { namespace, name }).catch((error: unknown) => {
     if (!hasReason(error, 'NotFound')) throw error;
-    throw new ApiError('NotFound', `there is no secret ${namespace}/${name}`);
+    throw new ApiError('NotFound', `Secret ${namespace}/${name} not found`);
   });
   return textsOf(secret);
 }
 
-/** In `text`, these three begin links, and mentions that wake everybody. */
+/**
+ * Escapes `&`, `<` and `>`, which Slack would interpret in `text` as links or as mentions such as
+ * `<!channel>`.
+ */
 function inSlacksWords(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
-/** Nobody sends it again, and it must not go on for ever: the object may be deleted. */
+/**
+ * How long an alert stays active in Alertmanager. Gantry does not resend it, and it must expire eventually
+ * because the object may be deleted before it recovers.
+ */
 const alertMs = 24 * 3_600_000;
 
 function alertsOf(
   { id, on, kind, namespace, name, reason, message, since, after, command }: AlarmFields,
   nowMs: number,
 ) {
-  // Whatever it was, it is over.
+  // A recovery resolves one Alertmanager alert for each alert type that has cleared.
   const types = on === 'Recovered' ? (after ?? []) : [on];
   return types.map((type) => ({
     labels: { alertname: `${kind}${type}`, namespace, [kind.toLowerCase()]: name, severity: 'warning' },

@@ -1,6 +1,6 @@
 /**
- * Speaks ACME (RFC 8555) with one authority for one account: signed requests, each with a nonce of the authority's. What is asked, and
- * in which order, order.ts says.
+ * An ACME (RFC 8555) client for one server and one account. It signs each request and includes a nonce from
+ * the server. The sequence of requests is in order.ts.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { JWK } from 'jose';
@@ -11,13 +11,16 @@ import { type ProviderFetch, ProviderUnavailableError, providerFetch } from '../
 import { type Problem, Refusal } from './refusal.ts';
 
 export interface AcmeOptions {
-  /** URL of the authority's directory. */
+  /** The URL of the ACME directory. */
   directory: string;
-  /** PEM of who signed the authority's own certificate; absent: one that everybody trusts. */
+  /**
+   * The CA bundle (PEM) for verifying the ACME server's TLS certificate. Defaults to the publicly trusted
+   * CAs.
+   */
   ca?: string | undefined;
-  /** PEM, P-256. */
+  /** The account's P-256 private key in PEM format. */
   accountKey: string;
-  /** Of the account, if it is known. */
+  /** The account URL, if the account is already registered. */
   account?: string | undefined;
   clock: Clock;
   signal?: AbortSignal;
@@ -26,7 +29,9 @@ export interface AcmeOptions {
 export interface Registration {
   email?: string | undefined;
   agreesToTerms: boolean;
-  /** By which an authority knows its customers: a key's name, and the key in base64url. */
+  /**
+   * The external account binding (EAB): a key ID and a base64url-encoded key that identify the CA's customer.
+   */
   binding?: { keyId: string; key: string } | undefined;
 }
 
@@ -40,11 +45,14 @@ interface Directory {
 export interface Answer<T> {
   body: T;
   location: string;
-  /** When to ask again, where it says so. */
+  /** The delay from the Retry-After header, if the server sent one. */
   retryAfterMs: number | undefined;
 }
 
-/** Authorities take a nonce once, and forget them when they like. */
+/**
+ * The maximum number of attempts after badNonce errors. Nonces are single-use, and the server may expire them
+ * at any time.
+ */
 const mostNonces = 5;
 const timeoutMs = 30_000;
 
@@ -63,13 +71,22 @@ export class AcmeClient {
     this.#account = options.account;
   }
 
-  /** Gives the URL of the account, which is made if the authority does not know the key. Throws Refusal, or ApiError. */
+  /**
+   * Returns the account URL, creating the account if the server does not know the key. Throws AcmeError or
+   * ApiError.
+   */
   async register({ email, agreesToTerms, binding }: Registration): Promise<string> {
     const { newAccount, meta = {} } = await this.#known();
     if (meta.termsOfService && !agreesToTerms)
-      throw new ApiError('Forbidden', `nobody has agreed to its terms, ${meta.termsOfService}`);
+      throw new ApiError(
+        'Forbidden',
+        `the ACME server requires accepting its terms of service (${meta.termsOfService}); set agree-to-terms to "true" in ConfigMap gantry-acme`,
+      );
     if (meta.externalAccountRequired && !binding)
-      throw new ApiError('Forbidden', 'it knows its customers by a key, and no such key is given');
+      throw new ApiError(
+        'Forbidden',
+        'the ACME server requires an external account binding; set eab-key-id in ConfigMap gantry-acme',
+      );
     const wanted = {
       ...(meta.termsOfService ? { termsOfServiceAgreed: true } : {}),
       contact: email ? [`mailto:${email}`] : [],
@@ -78,12 +95,12 @@ export class AcmeClient {
     this.#account = undefined;
     const { location } = await this.#post(newAccount, wanted);
     this.#account = location;
-    // One that there was already keeps its address otherwise.
+    // Update the contact explicitly, because an existing account would keep its old email address.
     await this.#post(location, { contact: wanted.contact });
     return location;
   }
 
-  /** SHA-256 of the account's public key (RFC 7638), in base64url. */
+  /** Returns the base64url-encoded SHA-256 thumbprint of the account's public key (RFC 7638). */
   async thumbprint(): Promise<string> {
     const { calculateJwkThumbprint } = await import('jose');
     return calculateJwkThumbprint(this.#publicKey);
@@ -117,11 +134,11 @@ export class AcmeClient {
     const found = (await answer.json().catch(() => undefined)) as Directory | undefined;
     const urls = [found?.newNonce, found?.newAccount, found?.newOrder];
     if (!answer.ok || !found || !urls.every(isHttpsUrl))
-      throw new ApiError('ServiceUnavailable', `${directory} is no directory of an ACME authority`);
+      throw new ApiError('ServiceUnavailable', `${directory} did not return a valid ACME directory`);
     return found;
   }
 
-  /** Without a payload, it only reads (RFC 8555, 6.3). */
+  /** Sends a signed request. Without a payload it is a read-only POST-as-GET (RFC 8555, section 6.3). */
   async #post<T>(url: string, payload?: object): Promise<Answer<T>> {
     for (let tries = 1; ; tries++) {
       const nonce = this.#nonce ?? (await this.#newNonce());
@@ -139,7 +156,10 @@ export class AcmeClient {
         return { body, location: answer.headers.get('location') ?? '', retryAfterMs };
       }
       const problem = (await answer.json().catch(() => ({}))) as Problem;
-      const refusal = new Refusal({ detail: `it answers with ${answer.status}`, ...problem }, retryAfterMs);
+      const refusal = new Refusal(
+        { detail: `the ACME server responded with HTTP ${answer.status}`, ...problem },
+        retryAfterMs,
+      );
       if (refusal.kind !== 'badNonce' || tries >= mostNonces) throw refusal;
     }
   }
@@ -147,7 +167,8 @@ export class AcmeClient {
   async #newNonce(): Promise<string> {
     const { newNonce } = await this.#known();
     const nonce = (await this.#send(newNonce, { method: 'HEAD' })).headers.get('replay-nonce');
-    if (!nonce) throw new ApiError('ServiceUnavailable', `${newNonce} gives no nonce`);
+    if (!nonce)
+      throw new ApiError('ServiceUnavailable', `the ACME server did not return a nonce from ${newNonce}`);
     return nonce;
   }
 
@@ -167,7 +188,8 @@ export class AcmeClient {
   }
 
   #send(url: string, options: Parameters<ProviderFetch>[1] & object): Promise<Response> {
-    if (!isHttpsUrl(url)) throw new ApiError('ServiceUnavailable', `${url} is no https URL`);
+    if (!isHttpsUrl(url))
+      throw new ApiError('ServiceUnavailable', `ACME URL ${url} is not a valid https URL`);
     const { signal } = this.#options;
     const headers = { 'user-agent': 'gantry', ...options.headers };
     return this.#fetch(url, { ...options, headers, signal }).catch((error: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * One certificate by ACME (RFC 8555, 7.4): an order, the proof that the hosts are ours, the request, the certificate. Each step is taken
- * from what the order says of itself, so whoever was cut off goes on where it was.
+ * Obtains one certificate through ACME (RFC 8555, section 7.4): creates an order, completes its challenges,
+ * submits the CSR and downloads the certificate. Each step depends only on the order's current status, so an
+ * interrupted order can be resumed.
  */
 import { createHash } from 'node:crypto';
 import { type Clock, sleep } from '../../../lib/clock.ts';
@@ -11,29 +12,32 @@ export type ChallengeType = 'http-01' | 'dns-01';
 
 export interface Challenge {
   type: ChallengeType;
-  /** Without the `*.` of a wildcard. */
+  /** The host name, without the `*.` prefix of a wildcard. */
   host: string;
   token: string;
-  /** What a TXT record of `_acme-challenge.<host>` says, for dns-01. */
+  /** For dns-01, the value of the TXT record `_acme-challenge.<host>`. */
   txt: string;
 }
 
 export interface Prover {
   typeFor: (name: { host: string; isWildcard: boolean }) => ChallengeType;
-  /** Resolves when the authority can look. Throws what keeps it from that. */
+  /**
+   * Sets up the challenge responses, and resolves once the ACME server can validate them. Throws if that
+   * fails.
+   */
   prepare: (challenges: readonly Challenge[]) => Promise<void>;
-  /** However it has ended. */
+  /** Cleans up the challenge responses. Called whether or not validation succeeded. */
   remove: (challenges: readonly Challenge[]) => Promise<void>;
 }
 
 export interface OrderWork {
   client: AcmeClient;
   hosts: readonly string[];
-  /** DER of the request for a certificate, PKCS #10. */
+  /** The certificate signing request (PKCS #10), DER-encoded. */
   request: Buffer;
-  /** URL of an order that was begun. */
+  /** The URL of an existing order to resume. */
   known?: string | undefined;
-  /** Called before anything is proven. */
+  /** Called with the URL of a new order, before any challenge is attempted. */
   onOrder: (url: string) => Promise<void>;
   prover: Prover;
   clock: Clock;
@@ -57,10 +61,13 @@ interface Authorization {
 
 const firstPauseMs = 500;
 const longestPauseMs = 15_000;
-/** An authority looks from several places, and signs within seconds. */
+/**
+ * How long to poll for a status change. A CA validates from several locations, and normally signs within
+ * seconds.
+ */
 const patienceMs = 180_000;
 
-/** PEM of the certificate and its chain. Throws Refusal when the authority does not give it. */
+/** Returns the certificate and its chain as PEM. Throws AcmeError if the ACME server does not issue it. */
 export async function obtainByOrder(work: OrderWork): Promise<string> {
   const { client, request } = work;
   const { url, order } = await beginOrder(work);
@@ -75,13 +82,15 @@ export async function obtainByOrder(work: OrderWork): Promise<string> {
   }
   if (now.status !== 'valid') now = await follow<Order>(url, ['ready', 'processing'], work);
   if (now.status === 'valid' && now.certificate) return (await client.read<string>(now.certificate)).body;
-  throw new Refusal(now.error ?? { detail: `the order is ${now.status}` });
+  throw new Refusal(
+    now.error ?? { detail: `no certificate was issued; the ACME order has status ${now.status}` },
+  );
 }
 
 async function beginOrder(work: OrderWork): Promise<{ url: string; order: Order }> {
   const { client, hosts, known, onOrder } = work;
   if (known) {
-    // One that has ended, or that the authority has forgotten, is no reason to stop.
+    // If the old order is invalid or the server no longer has it, create a new one.
     const order = await client.read<Order>(known).catch((error: unknown) => {
       if (!(error instanceof Refusal)) throw error;
       return undefined;
@@ -103,7 +112,8 @@ async function prove({ authorizations }: Order, work: OrderWork): Promise<void> 
     const host = body.identifier.value;
     const type = prover.typeFor({ host, isWildcard: body.wildcard === true });
     const offered = body.challenges.find((each) => each.type === type);
-    if (!offered) throw new Refusal({ detail: `the authority takes no proof by ${type} for ${host}` });
+    if (!offered)
+      throw new Refusal({ detail: `the ACME server does not offer the ${type} challenge for ${host}` });
     const txt = createHash('sha256').update(`${offered.token}.${thumbprint}`).digest('base64url');
     open.push({ url, at: offered.url, challenge: { type, host, token: offered.token, txt } });
   }
@@ -122,7 +132,7 @@ async function prove({ authorizations }: Order, work: OrderWork): Promise<void> 
   }
 }
 
-/** What is at the URL once its status is none of `until`. */
+/** Polls the URL while the resource's status is one of `pendingStatuses`, then returns the resource. */
 async function follow<T extends { status: string }>(
   url: string,
   until: readonly string[],
@@ -133,7 +143,9 @@ async function follow<T extends { status: string }>(
     const { body, retryAfterMs = 0 }: Answer<T> = await client.read<T>(url);
     if (!until.includes(body.status)) return body;
     if (clock.monotonicMs() > endMs || signal.aborted)
-      throw new Refusal({ detail: `the authority has not decided in ${patienceMs / 60_000} minutes` });
+      throw new Refusal({
+        detail: `timed out after ${patienceMs / 60_000} minutes waiting for the ACME server to process the order`,
+      });
     await sleep(clock, Math.max(pauseMs, Math.min(retryAfterMs, longestPauseMs)), signal);
   }
 }

@@ -1,4 +1,4 @@
-/** What an authority says when it does not do as asked (RFC 7807, and RFC 8555, 6.7). */
+/** An error response from an ACME server (RFC 7807, and RFC 8555, section 6.7). */
 import { wordsOf } from '../../node-pool/provider/request.ts';
 
 export interface Problem {
@@ -11,9 +11,9 @@ const namespace = 'urn:ietf:params:acme:error:';
 
 export class Refusal extends Error {
   override name = 'Refusal';
-  /** `rateLimited`, `badNonce`, …; empty for what the protocol has no word for. */
+  /** The ACME error type, such as `rateLimited` or `badNonce`. Empty for errors that ACME does not define. */
   readonly kind: string;
-  /** Before that it need not be asked again. */
+  /** How long the server asks the client to wait before retrying. */
   readonly retryAfterMs: number | undefined;
 
   constructor(problem: Problem, retryAfterMs?: number) {
@@ -27,5 +27,7 @@ function sentenceOf({ type, detail, subproblems = [] }: Problem): string {
   const parts = subproblems.map(({ identifier, ...part }) =>
     [identifier?.value, part.detail].filter(Boolean).join(': '),
   );
-  return wordsOf([detail ?? type ?? 'it gives no reason', ...parts].join('; '));
+  return wordsOf(
+    [detail ?? type ?? 'the ACME server returned an error without details', ...parts].join('; '),
+  );
 }

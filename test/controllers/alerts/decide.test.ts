@@ -103,7 +103,7 @@ test('that something is well again says after what, however much was told since,
   });
   expect(tell(story.pass([], 'Sent'))).toMatchObject({
     after: ['AtRisk'],
-    message: 'all is well again after: AtRisk',
+    message: 'recovered from: AtRisk',
   });
 });
 

@@ -312,6 +312,8 @@ test('whom the mail server refuses is told, when others got it', async () => {
     'kube-system/gantry-mail': { url: `smtp://127.0.0.1:${port}`, from: 'gantry@example.com' },
   };
   const to = ['ops@example.com', 'nobody@example.com'];
-  expect(await tell({ email: { to } }, { secrets })).toBe('the mail server refused nobody@example.com');
+  expect(await tell({ email: { to } }, { secrets })).toBe(
+    'the mail server rejected these recipients: nobody@example.com',
+  );
   await expect(tell({ email: { to: to.slice(1) } }, { secrets })).rejects.toThrow('550 no such user');
 });

@@ -81,7 +81,7 @@ test('two bad answers in a row make it Down, and a good one Up again; both are t
   expect((await probe()).status.message).toBeUndefined();
   expect(told).toEqual([
     'probe default/shop failed: answered with 500',
-    'probe default/shop recovered: all is well again after: Failed',
+    'probe default/shop recovered: recovered from: Failed',
   ]);
 });
 
