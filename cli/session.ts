@@ -1,11 +1,11 @@
 /** The cluster that a command talks to, and the flags that choose it. */
+
 import type { IncomingMessage } from 'node:http';
 import type { Node } from '../api/kinds/resources.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
-import type { Client } from '../client/client.ts';
 import type { ChannelSocket } from '../client/transport/channel-socket.ts';
 import type { NodeRequest } from '../client/transport/node-request.ts';
-import type { Discovery } from '../operations/objects/discovery.ts';
+import type { ClusterAccess } from '../operations/objects/cluster-access.ts';
 
 export type ClusterAddress = Pick<
   ClusterConfig,
@@ -13,11 +13,7 @@ export type ClusterAddress = Pick<
 >;
 
 /** A cluster to talk to, as the kubeconfig context says. */
-export interface Session {
-  client: Client;
-  /** Namespace of `-n` or of the context. */
-  namespace: string;
-  discovery: Discovery;
+export interface Session extends ClusterAccess {
   server: string;
   /** How it is reached, whoever asks. */
   cluster: ClusterAddress;

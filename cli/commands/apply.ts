@@ -1,25 +1,20 @@
 /** `gantry apply`: makes the cluster's objects as the manifests say, by creating or by a three-way merge. */
+
 import { Job } from '../../api/kinds/resources.ts';
-import { asApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import {
-  type Applied,
-  type ApplySettings,
-  applyManager,
-  applyTogether,
-} from '../../operations/apply/apply-objects.ts';
-import { untilServed } from '../../operations/apply/defined-kinds.ts';
-import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { applyManifestObjects } from '../../operations/apply/apply-group.ts';
+import { type Applied, type ApplySettings, applyManager } from '../../operations/apply/apply-objects.ts';
+import { type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
-import { reportedInWaves } from '../../operations/apply/waves.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followJob } from '../jobs/follow-job.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import { reportedInWaves } from '../manifests/reported-in-waves.ts';
 import { eachReported, severalReported, type Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 
@@ -42,7 +37,11 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
   const timeoutMs = parseTimeout(options.timeout);
   const applied: Fetched[] = [];
   const applyGroup = async (group: readonly WantedObject[]): Promise<Words> => {
-    const results = await written(context, session.client, { group, settings: settingsOf(options) });
+    const results = await applyManifestObjects(
+      { client: session.client, clock: context.clock },
+      group,
+      settingsOf(options),
+    );
     return () => {
       for (const [index, result] of results.entries()) {
         const { resource } = group[index]!;
@@ -62,23 +61,6 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
   if (!options.wait || dryRun !== 'none') return code;
   return Math.max(code, await followJobs(context, session.client, { applied, timeoutMs }));
 };
-
-/** All or none of them. Throws the first problem, told at its place. */
-async function written(
-  { clock }: CommandContext,
-  client: Client,
-  { group, settings }: { group: readonly WantedObject[]; settings: ApplySettings },
-): Promise<Applied[]> {
-  try {
-    const [first] = group;
-    // A definition of the same manifests brought it a moment ago.
-    if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
-      await untilServed(client, first.resource, clock);
-    return await applyTogether(client, group, settings);
-  } catch (error) {
-    throw placed(error, group);
-  }
-}
 
 function settingsOf(options: ApplyOptions): ApplySettings {
   const { serverSide, forceConflicts = false, fieldManager } = options;
@@ -107,15 +89,6 @@ async function followJobs(
       timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
     }),
   );
-}
-
-/** Told at the place of the object it is about. */
-function placed(error: unknown, group: readonly WantedObject[]): unknown {
-  const { kind, name } = asApiError(error).details;
-  const isMeant = ({ resource, object }: WantedObject): boolean =>
-    [resource.plural, resource.kind].includes(kind ?? '') && object.metadata.name === name;
-  const one = group.length === 1 ? group[0] : group.find(isMeant);
-  return one ? placedError(error, one) : error;
 }
 
 function say(

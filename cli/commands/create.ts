@@ -1,12 +1,12 @@
 /** `gantry create -f`: makes new objects; says so when they exist already. */
 
 import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
-import { reportedInWaves } from '../../operations/apply/waves.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName, shownType } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun, writeParameters } from '../manifests/dry-run.ts';
 import { readManifests } from '../manifests/manifest-files.ts';
+import { reportedInWaves } from '../manifests/reported-in-waves.ts';
 import type { Words } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import type { ApplyOptions } from './apply.ts';

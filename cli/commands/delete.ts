@@ -1,14 +1,11 @@
 /** `gantry delete`: by name, selector or manifest; by default waits until the objects are gone. */
-import type { KindNames } from '../../api/kinds/names.ts';
-import { CronJob, Job, Workflow } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { DeleteParameters } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
-import { atOnce, reportedInWaves } from '../../operations/apply/waves.ts';
+import { type DeleteRequest, deleteObject } from '../../operations/objects/delete.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
@@ -16,6 +13,7 @@ import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import { atOnce, reportedInWaves } from '../manifests/reported-in-waves.ts';
 import { severalReported, type Words } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
@@ -37,7 +35,7 @@ export interface DeleteOptions extends FileOptions {
 }
 
 export const deleteObjects: CommandFunction<DeleteOptions> = async (context, args, options) => {
-  const parametersFor = deleteParameters(options);
+  const request = deleteRequest(options);
   const session = await context.session();
   const doomed = options.filename
     ? await fromManifests(context, session, options)
@@ -47,7 +45,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   const code = await reportedInWaves(context, doomed, {
     placeOf: (one) => one,
     act: async (one) => {
-      const uid = await deleteOne(session, one, { parameters: parametersFor(one), options });
+      const uid = await deleteObject(session.client, one, request);
       return () => {
         if (uid === undefined) return;
         gone.push({ doomed: one, uid });
@@ -71,31 +69,26 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   return Math.max(code, waited);
 };
 
-/** What has tasks: whoever waits for its end means theirs, too. */
-const ownersOfTasks: readonly Pick<KindNames, 'group' | 'kind'>[] = [Job, CronJob, Workflow];
-
 function waits({ wait, dryRun }: DeleteOptions): boolean {
   return wait && parseDryRun(dryRun) === 'none';
 }
 
-function deleteParameters(options: DeleteOptions): (one: Located) => DeleteParameters {
-  const { gracePeriod, force, now, cascade, dryRun } = options;
-  const policies = { background: 'Background', foreground: 'Foreground', orphan: 'Orphan' } as const;
+const policies = { background: 'Background', foreground: 'Foreground', orphan: 'Orphan' } as const;
+
+function deleteRequest(options: DeleteOptions): DeleteRequest {
+  const { gracePeriod, force, now, cascade, dryRun, ignoreNotFound = false } = options;
   if (cascade !== undefined && !Object.hasOwn(policies, cascade))
     throw new UsageError('--cascade: want background, foreground or orphan');
   const seconds = force ? '0' : now ? '1' : gracePeriod;
   if (seconds !== undefined && !/^-1$|^\d+$/.test(seconds))
     throw new UsageError('--grace-period: want a number of seconds');
-  const hasTasks = ({ resource: { group, kind } }: Located): boolean =>
-    ownersOfTasks.some((owner) => owner.group === group && owner.kind === kind);
-  return (one) => ({
-    propagationPolicy:
-      policies[
-        (cascade as keyof typeof policies) ?? (waits(options) && hasTasks(one) ? 'foreground' : 'background')
-      ],
+  return {
+    ...(cascade === undefined ? {} : { propagationPolicy: policies[cascade as keyof typeof policies] }),
     ...(seconds === undefined || seconds === '-1' ? {} : { gracePeriodSeconds: Number(seconds) }),
-    ...(parseDryRun(dryRun) === 'server' ? { dryRun: true } : {}),
-  });
+    dryRun: parseDryRun(dryRun),
+    willWait: waits(options),
+    ignoreNotFound,
+  };
 }
 
 async function fromManifests(
@@ -106,27 +99,6 @@ async function fromManifests(
   const wanted = await wantedObjects(await readManifests(context, options), session, options);
   // What stands first may be what the rest lives in: a namespace, a definition.
   return wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse();
-}
-
-/** Resolves with the uid of what was deleted; undefined when there was nothing. */
-async function deleteOne(
-  { client }: Session,
-  { resource, key }: Located,
-  { parameters, options }: { parameters: DeleteParameters; options: DeleteOptions },
-): Promise<string | undefined> {
-  try {
-    const live = await client.get(resource, key);
-    const { uid } = live.metadata;
-    if (parseDryRun(options.dryRun) !== 'client')
-      await client.delete(resource, key, {
-        ...parameters,
-        ...(uid === undefined ? {} : { preconditions: { uid } }),
-      });
-    return uid ?? '';
-  } catch (error) {
-    if (options.ignoreNotFound && hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
 }
 
 function deletedLine({ resource, key }: Located, { output, force, dryRun }: DeleteOptions): string {

@@ -1,13 +1,17 @@
 /** `gantry rollout`: follows jobs and workloads of Kubernetes until they are up to date, and has their tasks made anew. */
-import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
-import { DaemonSet, Deployment, Job, type Resource, StatefulSet } from '../../api/kinds/resources.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
-import { conditionOf } from '../../api/meta/conditions.ts';
+
+import { Deployment, type Resource } from '../../api/kinds/resources.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import {
+  hasRollout,
+  isJob,
+  promoteJob,
+  promotionMessage,
+  restartWorkload,
+} from '../../operations/jobs/rollout.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { type Workload, workloadProgress } from '../../operations/watch/workload-progress.ts';
@@ -15,9 +19,6 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { follow, followJob } from './follow-job.ts';
-
-/** kubectl's own: what `kubectl rollout restart` writes into a Deployment. */
-const restartedAt = 'kubectl.kubernetes.io/restartedAt';
 
 export interface RolloutStatusOptions {
   timeout?: string;
@@ -41,13 +42,11 @@ export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (conte
   });
 };
 
-/** A new template, for the controller: it replaces the tasks as in any update. */
 export const rolloutRestart: CommandFunction = async (context, args) => {
   const session = await context.session();
-  const annotations = { [restartedAt]: timestamp(context.clock.now()) };
-  const body = { spec: { template: { metadata: { annotations } } } };
+  const nowMs = context.clock.now();
   return eachReported(context, await rollingNamed(args, session), async ({ resource, key }) => {
-    await session.client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
+    await restartWorkload(session.client, { resource, key }, nowMs);
     context.io.out(`${shownName(resource, key.name)} restarted\n`);
   });
 };
@@ -70,37 +69,13 @@ async function setPaused(context: CommandContext, args: string[], paused: boolea
   });
 }
 
-/** Lets an update go on that was tried out: with this template, and no later one. */
 export const rolloutPromote: CommandFunction = async (context, args) => {
   const session = await context.session();
   const jobs = await jobsNamed(args, session);
   return eachReported(context, jobs, async (key) => {
-    const job = await session.client.get(Job, key);
-    const { metadata, status } = job;
-    // Its status would name the template before this one.
-    if (status.observedGeneration !== metadata.generation)
-      throw new ApiError('Conflict', `job/${key.name} waits for the job controller: try again`);
-    if (!isTriedOut(job)) {
-      context.io.out(`job/${key.name} has nothing to promote: no update waits for it\n`);
-      return;
-    }
-    const annotations = { [promotedTemplateAnnotation]: status.templateHash };
-    await session.client.patch(
-      Job,
-      key,
-      { type: 'merge', body: { metadata: { annotations } } },
-      { fieldManager: 'gantry' },
-    );
-    context.io.out(`job/${key.name} promoted\n`);
+    context.io.out(`${promotionMessage(await promoteJob(session.client, key))}\n`);
   });
 };
-
-/** Whether an update is under way that nobody has promoted yet. */
-function isTriedOut({ metadata, status }: Job): boolean {
-  const isPromoted = metadata.annotations?.[promotedTemplateAnnotation] === status.templateHash;
-  const isSettled = conditionOf(status.conditions, 'Progressing')?.reason === 'NewTasksAvailable';
-  return !isPromoted && !isSettled;
-}
 
 async function jobsNamed(args: readonly string[], session: Session): Promise<ObjectKey[]> {
   const objects = await namedObjects(args, session);
@@ -112,16 +87,8 @@ async function jobsNamed(args: readonly string[], session: Session): Promise<Obj
 /** Jobs, and what of Kubernetes is updated step by step. Throws UsageError for anything else. */
 export async function rollingNamed(args: readonly string[], session: Session): Promise<Located[]> {
   const objects = await namedObjects(args, session);
-  const other = objects.find(({ resource }) => !rolling.some((kind) => isOf(resource, kind)));
+  const other = objects.find((located) => !hasRollout(located));
   if (other)
     throw new UsageError(`${other.resource.plural} have no rollout: name jobs, as in job/web, or deploy/web`);
   return objects;
-}
-
-const rolling = [Job, Deployment, StatefulSet, DaemonSet];
-
-export const isJob = ({ resource }: Located): boolean => isOf(resource, Job);
-
-function isOf(resource: Located['resource'], { kind, group }: { kind: string; group: string }): boolean {
-  return resource.kind === kind && resource.group === group;
 }

@@ -1,28 +1,22 @@
 /** `gantry cordon` and `uncordon`: whether new tasks may come to a node. Running tasks stay. */
-import { Node } from '../../api/kinds/resources.ts';
+
 import { UsageError } from '../../lib/usage-error.ts';
+import { cordonMessage, setUnschedulable } from '../../operations/nodes/cordon.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 
-export const cordon: CommandFunction<object> = (context, args) => setUnschedulable(context, args, true);
-export const uncordon: CommandFunction<object> = (context, args) => setUnschedulable(context, args, false);
+export const cordon: CommandFunction<object> = (context, args) => cordonNodes(context, args, true);
+export const uncordon: CommandFunction<object> = (context, args) => cordonNodes(context, args, false);
 
-async function setUnschedulable(
+async function cordonNodes(
   context: CommandContext,
   args: readonly string[],
-  wanted: boolean,
+  unschedulable: boolean,
 ): Promise<number> {
   const { client } = await context.session();
   return eachReported(context, nodeNames(args), async (name) => {
-    const node = await client.get(Node, { name });
-    const done = wanted ? 'cordoned' : 'uncordoned';
-    const already = (node.spec.unschedulable ?? false) === wanted;
-    if (!already) {
-      const body = { spec: { unschedulable: wanted ? true : null } };
-      await client.patch(Node, { name }, { type: 'merge', body }, { fieldManager: 'gantry' });
-    }
-    context.io.out(`node/${name} ${already ? 'already ' : ''}${done}\n`);
+    context.io.out(`${cordonMessage(await setUnschedulable(client, name, unschedulable))}\n`);
   });
 }
 

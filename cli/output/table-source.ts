@@ -1,10 +1,10 @@
 /** Objects as the server's tables: lists in pages, single objects, and watches. */
+
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { GetParameters } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import type { ApiResource } from '../../operations/objects/discovery.ts';
+import { type ObjectQuery, pastOf } from '../../operations/objects/object-source.ts';
 import type { Session } from '../session.ts';
 
 export interface TableColumn {
@@ -26,19 +26,9 @@ export interface Table {
   resourceVersion: string;
 }
 
-/** Which objects of a resource. */
-export interface Query {
-  resource: ApiResource;
-  /** Absent: all namespaces. */
-  namespace?: string;
-  name?: string;
-  labelSelector?: string;
-  fieldSelector?: string;
+export interface Query extends ObjectQuery {
   /** Rows carry the whole object instead of its metadata. */
   wholeObjects?: boolean;
-  pageSize?: number;
-  /** A past revision: what was there then. */
-  at?: string;
 }
 
 interface WireTable {
@@ -77,16 +67,6 @@ function pagePath(query: Query, from: string | undefined): string {
     // The pages after the first are of its revision anyway.
     ...(from === undefined ? pastOf(query) : { continue: from }),
   });
-}
-
-/** Parameters of a read at a past revision. */
-export function pastOf({
-  at,
-}: Query): Pick<GetParameters, 'resourceVersion' | 'resourceVersionMatch' | 'at'> {
-  if (at === undefined) return {};
-  return at.startsWith('@')
-    ? { at: Number(at.slice(1)) }
-    : { resourceVersion: at, resourceVersionMatch: 'Exact' };
 }
 
 function scopeOf({ namespace }: Query): { namespace?: string } {

@@ -2,9 +2,10 @@
  * From manifests to objects of this server: kinds looked up, namespaces filled in. Everything is looked
  * up before the first write, so a typo in the last document stops the command before it did half.
  */
+
 import { ApiError, asApiError, type Cause } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import type { GlobalOptions, Session } from '../../cli/session.ts';
+import type { ClusterAccess } from '../objects/cluster-access.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { shownName, shownType } from '../objects/resource-names.ts';
 import { checkName } from '../objects/target.ts';
@@ -21,19 +22,24 @@ export interface WantedObject {
   object: AnyObject;
 }
 
+interface NamespaceOption {
+  /** A namespace that the user chose explicitly. A manifest that names another one is an error. */
+  namespace?: string;
+}
+
 /** Throws the first problem, told at its place. */
 export async function wantedObjects(
   manifests: readonly Manifest[],
-  session: Session,
-  options: GlobalOptions,
+  access: ClusterAccess,
+  options: NamespaceOption,
 ): Promise<WantedObject[]> {
-  const types = new DocumentedTypes(session.client, manifests);
+  const types = new DocumentedTypes(access.client, manifests);
   const wanted: WantedObject[] = [];
   for (const read of manifests) {
-    const resource = await resourceOf(read, manifests, session);
+    const resource = await resourceOf(read, manifests, access);
     const type = read.hasDoubts ? await types.of(resource) : undefined;
     const manifest = type ? { ...read, object: withTexts(read.object, type, read.written) } : read;
-    wanted.push(wantedObject(manifest, resource, { ...options, current: session.namespace }));
+    wanted.push(wantedObject(manifest, resource, { ...options, current: access.namespace }));
   }
   return wanted;
 }
@@ -42,7 +48,7 @@ export async function wantedObjects(
 async function resourceOf(
   { object: { apiVersion, kind }, place }: Manifest,
   manifests: readonly Manifest[],
-  { discovery }: Session,
+  { discovery }: ClusterAccess,
 ): Promise<ApiResource> {
   try {
     return await discovery.ofKind(apiVersion, kind);
@@ -57,7 +63,7 @@ async function resourceOf(
 function wantedObject(
   manifest: Manifest,
   resource: ApiResource,
-  options: GlobalOptions & { current: string },
+  options: NamespaceOption & { current: string },
 ): WantedObject {
   const { metadata } = manifest.object;
   for (const field of ['name', 'namespace'] as const) {

@@ -3,28 +3,12 @@
  * others are checked against (namespaces, definitions, classes, roles, accounts) are written before what follows them.
  */
 
-import { exitCodes, severalReported, type Words } from '../../cli/output/failure.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 
-/** How many are written at once. */
-export const atOnce = 16;
-
-interface Placed {
+export interface Placed {
   resource: Pick<ApiResource, 'group' | 'kind' | 'namespaced'>;
   key: ObjectKey;
-}
-
-/** `severalReported`, wave by wave. */
-export async function reportedInWaves<T>(
-  context: Parameters<typeof severalReported>[0],
-  items: readonly T[],
-  { placeOf, act }: { placeOf: (item: T) => Placed; act: (item: T) => Promise<Words> },
-): Promise<number> {
-  let code: number = exitCodes.ok;
-  for (const wave of wavesOf(items, placeOf))
-    code = Math.max(code, await severalReported(context, wave, act, atOnce));
-  return code;
 }
 
 /** The items in their order. */

@@ -1,9 +1,9 @@
 /** Objects as they are (not as tables): by name, or all that selectors leave, in pages. */
+
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { pastOf, type Query } from '../../cli/output/table-source.ts';
-import type { Session } from '../../cli/session.ts';
-import type { ObjectKey } from '../../client/client.ts';
+import type { GetParameters, ObjectKey } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 import type { ApiResource } from './discovery.ts';
 import { parseTargets, type Target } from './target.ts';
 
@@ -19,8 +19,34 @@ export interface Located {
   key: ObjectKey;
 }
 
+/** Which objects of a resource. */
+export interface ObjectQuery {
+  resource: ApiResource;
+  /** Absent: all namespaces. */
+  namespace?: string;
+  name?: string;
+  labelSelector?: string;
+  fieldSelector?: string;
+  pageSize?: number;
+  /** A past revision: what was there then. */
+  at?: string;
+}
+
+/** Parameters of a read at a past revision. */
+export function pastOf({
+  at,
+}: ObjectQuery): Pick<GetParameters, 'resourceVersion' | 'resourceVersionMatch' | 'at'> {
+  if (at === undefined) return {};
+  return at.startsWith('@')
+    ? { at: Number(at.slice(1)) }
+    : { resourceVersion: at, resourceVersionMatch: 'Exact' };
+}
+
 /** The objects of a query, all pages of it. */
-export async function fetchObjects({ client }: Session, query: Query): Promise<Fetched[]> {
+export async function fetchObjects(
+  { client }: Pick<ClusterAccess, 'client'>,
+  query: ObjectQuery,
+): Promise<Fetched[]> {
   const { resource, name, namespace, labelSelector, fieldSelector, pageSize = 500 } = query;
   const scope = namespace === undefined ? {} : { namespace };
   if (name !== undefined)
@@ -47,7 +73,7 @@ export async function fetchObjects({ client }: Session, query: Query): Promise<F
 /** The objects of a command that takes names alone (describe may list, scale may not). Throws UsageError when one is missing. */
 export async function namedObjects(
   args: readonly string[],
-  { discovery, namespace }: Session,
+  { discovery, namespace }: ClusterAccess,
 ): Promise<Located[]> {
   const targets = await parseTargets(args, discovery);
   return targets.flatMap(({ resource, names }) => {
@@ -67,7 +93,7 @@ export interface SelectionOptions {
 /** The objects a command acts on: those named, or those selected. Acting on all must be asked for. Throws UsageError. */
 export async function selectedObjects(
   targets: readonly Target[],
-  session: Session,
+  session: ClusterAccess,
   options: SelectionOptions,
 ): Promise<Located[]> {
   const lists = await Promise.all(targets.map((target) => selectedOf(target, session, options)));
@@ -76,7 +102,7 @@ export async function selectedObjects(
 
 async function selectedOf(
   { resource, names }: Target,
-  session: Session,
+  session: ClusterAccess,
   { selector, fieldSelector, all, allNamespaces }: SelectionOptions,
 ): Promise<Located[]> {
   const scope = resource.namespaced && !allNamespaces ? { namespace: session.namespace } : {};

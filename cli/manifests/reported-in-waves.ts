@@ -1,0 +1,18 @@
+/** Writes many objects concurrently, and reports the results in the order of the manifests. */
+import { type Placed, wavesOf } from '../../operations/apply/waves.ts';
+import { exitCodes, severalReported, type Words } from '../output/failure.ts';
+
+/** How many are written at once. */
+export const atOnce = 16;
+
+/** `severalReported`, wave by wave. */
+export async function reportedInWaves<T>(
+  context: Parameters<typeof severalReported>[0],
+  items: readonly T[],
+  { placeOf, act }: { placeOf: (item: T) => Placed; act: (item: T) => Promise<Words> },
+): Promise<number> {
+  let code: number = exitCodes.ok;
+  for (const wave of wavesOf(items, placeOf))
+    code = Math.max(code, await severalReported(context, wave, act, atOnce));
+  return code;
+}

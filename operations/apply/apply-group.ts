@@ -1,0 +1,33 @@
+/** Applies a group of objects that were read from manifests. */
+import { asApiError } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { type Applied, type ApplySettings, applyTogether } from './apply-objects.ts';
+import { untilServed } from './defined-kinds.ts';
+import { placedError, type WantedObject } from './manifest-objects.ts';
+
+/** Applies all of the objects or none. An error names the file and line that caused it. */
+export async function applyManifestObjects(
+  { client, clock }: { client: Client; clock: Clock },
+  group: readonly WantedObject[],
+  settings: ApplySettings,
+): Promise<Applied[]> {
+  try {
+    const [first] = group;
+    // A definition of the same manifests brought it a moment ago.
+    if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
+      await untilServed(client, first.resource, clock);
+    return await applyTogether(client, group, settings);
+  } catch (error) {
+    throw placed(error, group);
+  }
+}
+
+/** Told at the place of the object it is about. */
+function placed(error: unknown, group: readonly WantedObject[]): unknown {
+  const { kind, name } = asApiError(error).details;
+  const isMeant = ({ resource, object }: WantedObject): boolean =>
+    [resource.plural, resource.kind].includes(kind ?? '') && object.metadata.name === name;
+  const one = group.length === 1 ? group[0] : group.find(isMeant);
+  return one ? placedError(error, one) : error;
+}

@@ -1,0 +1,132 @@
+/** Queries the journal for what happened in a period, in the whole cluster or to some objects. */
+import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import type { ClusterAccess } from '../objects/cluster-access.ts';
+import { parseTargets } from '../objects/target.ts';
+import { authorOf, changeText } from './change-summary.ts';
+import { journalOf } from './journal.ts';
+import { versionsOf } from './object-history.ts';
+import type { Version } from './recorded-versions.ts';
+
+export interface TimelineQuery {
+  /** Objects as users name them, such as `job/web`. Empty means all objects. */
+  targets: readonly string[];
+  /** Undefined means all namespaces. Ignored if a target is cluster-scoped. */
+  namespace: string | undefined;
+  /** Milliseconds since 1970. */
+  from: number;
+  to?: number;
+  /** `notable` leaves out routine task events. */
+  only?: 'warnings' | 'notable' | undefined;
+  /** The maximum number of entries; the latest are kept. */
+  limit: number;
+}
+
+export interface Timeline {
+  /** Oldest first. `details` says what changed and who changed it, or repeats the message of the entry. */
+  entries: (JournalEntry & { details: string })[];
+  /** The number of matching entries before the limit was applied. */
+  total: number;
+}
+
+/** Each object whose changes are looked up costs further requests. */
+const mostDetailed = 50;
+
+export async function queryTimeline(
+  access: ClusterAccess,
+  { targets, namespace, only, limit, ...period }: TimelineQuery,
+  signal?: AbortSignal,
+): Promise<Timeline> {
+  const { isCluster, fits, about } = await selectionOf(targets, access);
+  const query = {
+    ...period,
+    ...(isCluster || namespace === undefined ? {} : { namespace }),
+    ...(about === undefined ? {} : { about }),
+    ...(only === 'notable' ? { notable: true } : {}),
+  };
+  const passes = (entry: JournalEntry): boolean =>
+    only === undefined || (only === 'notable' ? isNotable(entry) : Boolean(entry.isWarning));
+  const matching: JournalEntry[] = [];
+  for await (const entry of journalOf(access.client, query, signal))
+    if (fits(entry) && passes(entry)) matching.push(entry);
+  const latest = matching.sort((left, right) => left.time.localeCompare(right.time)).slice(-limit);
+  const changes = await changesOf(latest, access);
+  return {
+    entries: latest.map((entry) => ({ ...entry, details: changes.get(entry) ?? wordsOf(entry) })),
+    total: matching.length,
+  };
+}
+
+interface Selection {
+  /** Of no namespace. */
+  isCluster: boolean;
+  /** Where it is one thing: so the API server says no more than that. */
+  about?: string;
+  fits: (entry: JournalEntry) => boolean;
+}
+
+/** `job/web` has its tasks with it, and `node/n2` what ran there. */
+async function selectionOf(args: readonly string[], { discovery }: ClusterAccess): Promise<Selection> {
+  if (args.length === 0) return { isCluster: false, fits: () => true };
+  const targets = await parseTargets(args, discovery);
+  const tests = targets.map(
+    ({ resource: { kind }, names: wanted }) =>
+      (entry: JournalEntry): boolean =>
+        wanted.length === 0 ? entry.kind === kind : wanted.some((name) => isAbout(entry, { kind, name })),
+  );
+  const [
+    {
+      resource,
+      names: [name = '', ...others],
+    } = { resource: undefined, names: [] },
+    ...rest
+  ] = targets;
+  const isOne = resource && name !== '' && others.length + rest.length === 0;
+  return {
+    ...(isOne ? { about: `${resource.kind}/${name}` } : {}),
+    isCluster: targets.some(({ resource }) => !resource.namespaced),
+    fits: (entry) => tests.some((test) => test(entry)),
+  };
+}
+
+/** Who changed what, from the versions on record. */
+async function changesOf(
+  entries: readonly JournalEntry[],
+  access: ClusterAccess,
+): Promise<Map<JournalEntry, string>> {
+  const texts = new Map<JournalEntry, string>();
+  const changed = entries.filter(({ user }) => user !== undefined);
+  const objects = new Map<string, JournalEntry[]>();
+  for (const entry of changed) {
+    const id = `${entry.kind}/${entry.namespace ?? ''}/${entry.name}`;
+    objects.set(id, [...(objects.get(id) ?? []), entry]);
+  }
+  for (const group of [...objects.values()].slice(0, mostDetailed)) {
+    const [{ kind, namespace, name }] = group as [JournalEntry];
+    const resource = await access.discovery.one(kind).catch(() => undefined);
+    if (!resource) continue;
+    const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
+    let after: Version | undefined;
+    for await (const version of versionsOf(access.client, located)) {
+      const edit = after?.edit;
+      const entry =
+        // Versions come newest first; of those of one second, so do their entries.
+        edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
+      if (edit && entry)
+        texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));
+      after = version;
+    }
+  }
+  return texts;
+}
+
+function changeBetween(before: AnyObject | undefined, after: AnyObject | undefined): string {
+  const isEnding = before && !before.metadata.deletionTimestamp && after?.metadata.deletionTimestamp;
+  return isEnding ? 'deletion began' : changeText(before, after);
+}
+
+function wordsOf({ message = '', node, user, program }: JournalEntry): string {
+  const by = [user, program].filter(Boolean).join(', ');
+  const isSaid = message.split(/[\s,:]+/).includes(node ?? '');
+  return [message, !isSaid && node && `on ${node}`, by && `by ${by}`].filter(Boolean).join('  ');
+}

@@ -1,0 +1,123 @@
+/** Restores an earlier version of an object. A job gets back the ConfigMaps and Secrets that it had then. */
+import { PersistentVolume } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import type { Client, Write } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import {
+  awaitsSettings,
+  differInSettingsAlone,
+  type SettingsBack,
+  settingsBack,
+} from '../jobs/job-settings.ts';
+import { isJob } from '../jobs/rollout.ts';
+import type { Located } from '../objects/object-source.ts';
+import { shownName } from '../objects/resource-names.ts';
+import { changeText } from './change-summary.ts';
+import { objectAt, versionsOf } from './object-history.ts';
+import type { Version } from './recorded-versions.ts';
+
+export type UndoResult = {
+  /** The ConfigMaps and Secrets that were restored with a job, one description each. */
+  settings: readonly string[];
+} & (
+  | { outcome: 'recreated'; revision: string | undefined }
+  /** `change` summarizes the fields that changed; it is empty if none did. */
+  | { outcome: 'updated'; change: string }
+);
+
+/** `toRevision` is a version (`v3`) or a revision (`1234`); the default is the version before the last change. */
+export async function undoChange(client: Client, located: Located, toRevision?: string): Promise<UndoResult> {
+  const versions = versionsOf(client, located);
+  const next = async (): Promise<Version | undefined> => (await versions.next()).value ?? undefined;
+  const now = (await next())?.object;
+  if (now?.metadata.deletionTimestamp)
+    throw new ApiError('Conflict', `${nameOf(located)} is being deleted: undo that when it is gone`);
+  const earlier =
+    toRevision === undefined ? await next() : { object: await chosenVersion(client, located, toRevision) };
+  if (!earlier) throw new ApiError('NotFound', `no earlier version of ${nameOf(located)} is remembered`);
+  if (!earlier.object)
+    throw new ApiError('Conflict', `its last change made ${nameOf(located)}: gantry delete takes that back`);
+  const wanted = isJob(located) ? await asItRan(client, located, earlier.object) : earlier.object;
+  refuseReclaim(located, { now, wanted });
+  const { status: _status, metadata, ...content } = wanted;
+  const { name, namespace, labels, ownerReferences } = metadata;
+  const back = isJob(located) ? await settingsBack(client, wanted) : undefined;
+  const annotations = back ? { ...metadata.annotations, ...back.annotations } : metadata.annotations;
+  const settings = back?.told ?? [];
+  const { resource } = located;
+  if (!now) {
+    // Finalizers are left to those who set them: the last version may be one that was on its way out.
+    const own = { name, namespace, labels, annotations, ownerReferences };
+    await write(client, { verb: 'create', resource, draft: { ...content, metadata: own } }, back);
+    return { outcome: 'recreated', revision: metadata.resourceVersion, settings };
+  }
+  const restored = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };
+  await write(client, { verb: 'update', resource, object: restored }, back);
+  return { outcome: 'updated', change: changeText(now, wanted), settings };
+}
+
+export function undoMessage(located: Located, result: UndoResult): string {
+  const name = nameOf(located);
+  const together = result.settings.length > 0 ? `, with ${result.settings.join(', ')}` : '';
+  if (result.outcome === 'recreated')
+    return `${name} created again as of revision ${result.revision}${together}`;
+  if (result.change === '' && together === '') return `${name} is as it was then`;
+  return `${name} changed back: ${result.change}${together}`;
+}
+
+/** An undo does not show what it will change, so it is no request to delete the data of a volume. */
+function refuseReclaim(
+  located: Located,
+  { now, wanted }: { now: AnyObject | undefined; wanted: AnyObject },
+): void {
+  const { kind, group } = located.resource;
+  const deletes = (volume?: AnyObject): boolean =>
+    volume?.spec?.['persistentVolumeReclaimPolicy'] === 'Delete';
+  if (kind !== PersistentVolume.kind || group !== PersistentVolume.group || !deletes(wanted) || deletes(now))
+    return;
+  throw new ApiError(
+    'Conflict',
+    `undo would set the reclaim policy of ${nameOf(located)} to Delete, which deletes its data once it has no claim; set spec.persistentVolumeReclaimPolicy yourself if you want that`,
+  );
+}
+
+/** Which settings a job has, the cluster writes into it after the person: then the next version is the one that ran. */
+async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
+  if (!awaitsSettings(job)) return job;
+  const { uid, generation = 0 } = job.metadata;
+  for await (const { object } of versionsOf(client, located))
+    if (object?.metadata.uid === uid && object?.metadata.generation === generation + 1)
+      return differInSettingsAlone(job, object) ? object : job;
+  return job;
+}
+
+/** With the settings that it had: all or nothing. */
+async function write(client: Client, own: Write, back: SettingsBack | undefined): Promise<void> {
+  const by = { fieldManager: 'gantry' };
+  if (back && back.writes.length > 0) await client.transact([own, ...back.writes], by);
+  else if (own.verb === 'create') await client.create(own.resource, own.draft, by);
+  else if (own.verb === 'update') await client.update(own.resource, own.object, by);
+}
+
+/** `v11`, or a revision. Throws ApiError NotFound, or Expired when it is no longer remembered. */
+async function chosenVersion(client: Client, located: Located, text: string): Promise<AnyObject> {
+  const [, generation] = /^v(\d+)$/.exec(text) ?? [];
+  if (generation === undefined && !/^\d+$/.test(text))
+    throw new UsageError(`${text} is no version: want one of 'gantry history', such as v3 or 1234`);
+  if (generation === undefined) {
+    const exact = await objectAt(client, located, text).catch((error: unknown) => {
+      if (!hasReason(error, 'Expired', 'Gone')) throw error;
+    });
+    if (exact) return exact;
+  }
+  for await (const { object, edit } of versionsOf(client, located)) {
+    const isIt = generation
+      ? object?.metadata.generation === Number(generation)
+      : edit && edit.revision <= Number(text);
+    if (object && isIt) return object;
+  }
+  throw new ApiError('NotFound', `version ${text} of ${nameOf(located)} is not remembered`);
+}
+
+const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);

@@ -1,0 +1,61 @@
+/** Restarts jobs and workloads, and promotes the canary update of a job. */
+import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
+import { DaemonSet, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import type { Client, ObjectKey } from '../../client/client.ts';
+import type { Located } from '../objects/object-source.ts';
+
+/** kubectl's own: what `kubectl rollout restart` writes into a Deployment. */
+const restartedAt = 'kubectl.kubernetes.io/restartedAt';
+
+/** Changes an annotation of the template, so that the controller replaces the tasks as in any update. */
+export async function restartWorkload(
+  client: Client,
+  { resource, key }: Located,
+  nowMs: number,
+): Promise<void> {
+  const annotations = { [restartedAt]: timestamp(nowMs) };
+  const body = { spec: { template: { metadata: { annotations } } } };
+  await client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
+}
+
+export interface Promotion {
+  job: string;
+  /** False if no update was waiting for promotion. */
+  promoted: boolean;
+}
+
+/** Promotes the current template only. Throws ApiError Conflict if the job controller has not observed it yet. */
+export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
+  const job = await client.get(Job, key);
+  const { metadata, status } = job;
+  // The status would still name the previous template.
+  if (status.observedGeneration !== metadata.generation)
+    throw new ApiError('Conflict', `job/${key.name} waits for the job controller: try again`);
+  if (!awaitsPromotion(job)) return { job: key.name, promoted: false };
+  const body = { metadata: { annotations: { [promotedTemplateAnnotation]: status.templateHash } } };
+  await client.patch(Job, key, { type: 'merge', body }, { fieldManager: 'gantry' });
+  return { job: key.name, promoted: true };
+}
+
+export function promotionMessage({ job, promoted }: Promotion): string {
+  return `job/${job} ${promoted ? 'promoted' : 'has nothing to promote: no update waits for it'}`;
+}
+
+function awaitsPromotion({ metadata, status }: Job): boolean {
+  const isPromoted = metadata.annotations?.[promotedTemplateAnnotation] === status.templateHash;
+  const isSettled = conditionOf(status.conditions, 'Progressing')?.reason === 'NewTasksAvailable';
+  return !isPromoted && !isSettled;
+}
+
+const rolling = [Job, Deployment, StatefulSet, DaemonSet];
+
+export const hasRollout = ({ resource }: Located): boolean => rolling.some((kind) => isOf(resource, kind));
+
+export const isJob = ({ resource }: Located): boolean => isOf(resource, Job);
+
+function isOf(resource: Located['resource'], { kind, group }: { kind: string; group: string }): boolean {
+  return resource.kind === kind && resource.group === group;
+}

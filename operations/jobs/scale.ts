@@ -1,0 +1,45 @@
+/** Sets the number of replicas of a job or workload, through its scale subresource. */
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { objectPath } from '../../client/resource-path.ts';
+import type { Located } from '../objects/object-source.ts';
+import { shownName } from '../objects/resource-names.ts';
+
+export interface ScaleRequest {
+  replicas: number;
+  /** Scale only if the object has this many replicas now. */
+  current?: number | undefined;
+}
+
+interface Scale {
+  metadata: { resourceVersion?: string };
+  spec?: { replicas?: number };
+}
+
+/** Throws ApiError Conflict if `current` does not match, and MethodNotAllowed for a kind that cannot be scaled. */
+export async function scaleObject(
+  client: Client,
+  { resource, key }: Located,
+  { replicas, current }: ScaleRequest,
+): Promise<void> {
+  if (!resource.subresources.includes('scale'))
+    throw new ApiError('MethodNotAllowed', `${resource.plural} cannot be scaled`);
+  let precondition = {};
+  if (current !== undefined) {
+    const live = (await client.raw(objectPath(resource, key, 'scale'))) as Scale;
+    const there = live.spec?.replicas ?? 0;
+    if (there !== current)
+      throw new ApiError(
+        'Conflict',
+        `${shownName(resource, key.name)} has ${there} replicas, not ${current}`,
+      );
+    precondition = { metadata: { resourceVersion: live.metadata.resourceVersion } };
+  }
+  const body = { ...precondition, spec: { replicas } };
+  await client.patch(
+    resource,
+    key,
+    { type: 'merge', body },
+    { subresource: 'scale', fieldManager: 'gantry' },
+  );
+}

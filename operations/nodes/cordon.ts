@@ -1,0 +1,28 @@
+/** Marks a node as unschedulable or schedulable. Running tasks are not affected. */
+import { Node } from '../../api/kinds/resources.ts';
+import type { Client } from '../../client/client.ts';
+
+export interface CordonResult {
+  node: string;
+  unschedulable: boolean;
+  /** False if the node was already in that state. */
+  changed: boolean;
+}
+
+export async function setUnschedulable(
+  client: Client,
+  name: string,
+  unschedulable: boolean,
+): Promise<CordonResult> {
+  const { spec } = await client.get(Node, { name });
+  const changed = (spec.unschedulable ?? false) !== unschedulable;
+  if (changed) {
+    const body = { spec: { unschedulable: unschedulable ? true : null } };
+    await client.patch(Node, { name }, { type: 'merge', body }, { fieldManager: 'gantry' });
+  }
+  return { node: name, unschedulable, changed };
+}
+
+export function cordonMessage({ node, unschedulable, changed }: CordonResult): string {
+  return `node/${node} ${changed ? '' : 'already '}${unschedulable ? 'cordoned' : 'uncordoned'}`;
+}

@@ -1,0 +1,10 @@
+/** What an operation needs to find objects by the names that users type. */
+import type { Client } from '../../client/client.ts';
+import type { Discovery } from './discovery.ts';
+
+export interface ClusterAccess {
+  client: Client;
+  discovery: Discovery;
+  /** The namespace of objects that are named without one. */
+  namespace: string;
+}

@@ -1,0 +1,41 @@
+/** Deletes one object, without waiting until it is gone. */
+import type { KindNames } from '../../api/kinds/names.ts';
+import { CronJob, Job, Workflow } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { Client, DeleteParameters } from '../../client/client.ts';
+import type { Located } from './object-source.ts';
+
+export interface DeleteRequest extends Pick<DeleteParameters, 'propagationPolicy' | 'gracePeriodSeconds'> {
+  /** `client` only checks that the object exists. `server` has the server validate the request, too. */
+  dryRun?: 'none' | 'client' | 'server';
+  /** The caller will wait until the object is gone. By default, an object that owns tasks then outlasts them. */
+  willWait?: boolean;
+  ignoreNotFound?: boolean;
+}
+
+const ownersOfTasks: readonly Pick<KindNames, 'group' | 'kind'>[] = [Job, CronJob, Workflow];
+
+/** Returns the UID of the deleted object, or undefined if there was none and `ignoreNotFound` is set. */
+export async function deleteObject(
+  client: Client,
+  { resource, key }: Located,
+  { dryRun, willWait, ignoreNotFound, ...parameters }: DeleteRequest = {},
+): Promise<string | undefined> {
+  const ownsTasks = ownersOfTasks.some(
+    ({ group, kind }) => group === resource.group && kind === resource.kind,
+  );
+  try {
+    const { uid } = (await client.get(resource, key)).metadata;
+    if (dryRun !== 'client')
+      await client.delete(resource, key, {
+        propagationPolicy: willWait && ownsTasks ? 'Foreground' : 'Background',
+        ...parameters,
+        ...(dryRun === 'server' ? { dryRun: true } : {}),
+        ...(uid === undefined ? {} : { preconditions: { uid } }),
+      });
+    return uid ?? '';
+  } catch (error) {
+    if (ignoreNotFound && hasReason(error, 'NotFound')) return undefined;
+    throw error;
+  }
+}
