@@ -1,13 +1,16 @@
-/** What `spec.notify` must fulfil beyond its schema. */
+/** Validation of `spec.notify`, beyond what its schema checks. */
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { NotifyRule } from './notify.ts';
 import { receiversOf } from './receiver.ts';
 
-/** One address, without a name beside it: what it says goes into a command of SMTP. */
+/**
+ * Matches one bare email address without a display name. It is strict because the address is inserted into an
+ * SMTP command.
+ */
 const mailAddress = /^[^\s@<>()[\]\\,;:"\p{C}]+@[^\s@<>()[\]\\,;:"\p{C}]+$/u;
 
-/** `path`: where the rules stand in their object. */
+/** Validates a list of notification rules. `path` is the field path of the list in its object. */
 export function notifyCauses(rules: readonly NotifyRule[] = [], path: string): Cause[] {
   const known = new Set<string>();
   return rules.flatMap((rule, at) => {
@@ -23,14 +26,14 @@ export function notifyCauses(rules: readonly NotifyRule[] = [], path: string): C
   });
 }
 
-const repeated = 'tells somebody whom a rule before it tells: name each receiver once';
+const repeated = 'this receiver is already used by an earlier rule; list each receiver only once';
 
 function ruleCauses({ webhook, email, alertmanager }: NotifyRule, path: string): Cause[] {
   if (!webhook && !email && !alertmanager)
     return [
       {
         field: path,
-        message: 'names nobody: set webhook, email or alertmanager',
+        message: 'must specify a receiver: webhook, email or alertmanager',
         reason: 'FieldValueRequired',
       },
     ];
@@ -40,7 +43,7 @@ function ruleCauses({ webhook, email, alertmanager }: NotifyRule, path: string):
       ? [
           {
             field: `${path}.webhook`,
-            message: 'wants a url, or a secret that has one',
+            message: 'must specify either url or a secret that contains the key "url"',
             reason: 'FieldValueRequired' as const,
           },
         ]
@@ -64,14 +67,16 @@ function problem(
   return message === undefined ? [] : [{ field, message: `${JSON.stringify(value)} ${message}` }];
 }
 
-/** Of a place that is called over HTTP. */
+/** Returns why `text` is not a usable HTTP or HTTPS URL, or undefined if it is valid. */
 export function urlProblem(text: string): string | undefined {
-  if (!URL.canParse(text)) return 'is no address such as https://hooks.example.com/alarms';
+  if (!URL.canParse(text)) return 'is not a valid URL, such as https://hooks.example.com/alerts';
   const { protocol, username, password } = new URL(text);
   if (protocol !== 'http:' && protocol !== 'https:') return 'must begin with http:// or https://';
-  return username || password ? 'must hold no password: put it into a secret, as a header' : undefined;
+  return username || password
+    ? 'must not contain a username or password; store credentials in a Secret and send them as a header'
+    : undefined;
 }
 
 function addressProblem(address: string): string | undefined {
-  return mailAddress.test(address) ? undefined : 'is no mail address such as ops@example.com';
+  return mailAddress.test(address) ? undefined : 'is not a valid email address, such as ops@example.com';
 }

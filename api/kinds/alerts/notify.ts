@@ -1,44 +1,58 @@
 /**
- * `spec.notify`: who is told when an object is in trouble, and well again; and `status.notifications`: who was told what,
- * and how that ended.
+ * Schemas for alerting. `spec.notify` lists the receivers to notify when an object has a problem or recovers.
+ * `status.notifications` records each notification and the result of its delivery.
  */
 import type { Static } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import { alarmTypes } from './alarm-types.ts';
 
 const secretName = (use: string) =>
-  optional(text(`Secret of the same namespace: ${use}`, { minLength: 1, maxLength: 253 }));
+  optional(text(`The name of a Secret in the same namespace. ${use}`, { minLength: 1, maxLength: 253 }));
 
 const webhookShape = closedObject(
   {
     url: optional(
-      text('Where the JSON is posted to: http:// or https://.', { minLength: 1, maxLength: 2048 }),
+      text('The http:// or https:// URL that receives each notification as a JSON POST request.', {
+        minLength: 1,
+        maxLength: 2048,
+      }),
     ),
     secret: secretName(
-      'its key `url` stands in for `url`, and every other key is sent as the header of that name, such as Authorization.',
+      'Its key `url` is used in place of the `url` field. Every other key, such as Authorization, is sent as an HTTP header of that name.',
     ),
   },
   {
-    description: 'Gets JSON with `text`, as Slack and many chat programs take it, and `alarms`, one by one.',
+    description:
+      'Sends notifications to a webhook. The JSON body has a `text` summary, which Slack and many other chat services accept, and the individual alerts in `alarms`.',
   },
 );
 
 const emailShape = closedObject(
   {
-    to: list(text('An address such as ops@example.com.', { minLength: 3, maxLength: 254 }), 'Who gets it.', {
-      minItems: 1,
-      maxItems: 20,
-    }),
+    to: list(
+      text('An email address, such as ops@example.com.', { minLength: 3, maxLength: 254 }),
+      'The recipients of the email.',
+      {
+        minItems: 1,
+        maxItems: 20,
+      },
+    ),
   },
-  { description: 'Goes through the mail server that the Secret gantry-mail in kube-system names.' },
+  {
+    description:
+      'Sends notifications by email, through the SMTP server configured in the Secret gantry-mail in the kube-system namespace.',
+  },
 );
 
 const alertmanagerShape = closedObject(
   {
-    url: text('Where it is, such as http://alertmanager.example:9093.', { minLength: 1, maxLength: 2048 }),
-    secret: secretName('every key is sent as the header of that name.'),
+    url: text('The base URL of the Alertmanager, such as http://alertmanager.example:9093.', {
+      minLength: 1,
+      maxLength: 2048,
+    }),
+    secret: secretName('Every key is sent as an HTTP header of that name.'),
   },
-  { description: 'Gets an alert, and its end.' },
+  { description: 'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.' },
 );
 
 const ruleShape = closedObject({
@@ -46,16 +60,16 @@ const ruleShape = closedObject({
     list(
       oneOf(
         alarmTypes,
-        'Failed: a batch job failed, tasks of a service crash, or a probe is down. Stuck: an update makes no progress, or a task is pending for too long. Late: a job did not start or end in time. AtRisk: a probe will miss its objective, or its certificate ends. Recovered: well again after any of these.',
+        "An alert type. Failed: a batch job failed, tasks of a service are crashing, or a Probe is down. Stuck: a rollout is not progressing, or a task has been pending for too long. Late: a job did not start or finish on time. AtRisk: a Probe is on course to miss its availability objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
       ),
-      'What is told. Default: everything.',
+      'The alert types to send to the receivers of this rule. Defaults to all types.',
       { minItems: 1, maxItems: alarmTypes.length },
     ),
     alarmTypes,
   ),
   lateAfterSeconds: optional(
     count(
-      'Late: how long a job may take, from the time it was due. Default: of a cron job, until the next one is due; of any other, for ever.',
+      'The number of seconds after its scheduled time that a job may take to finish before a Late alert is raised. If unset, a job of a CronJob is late when the next run is due, and other jobs have no limit.',
       { minimum: 1 },
     ),
   ),
@@ -64,29 +78,47 @@ const ruleShape = closedObject({
   alertmanager: optional(alertmanagerShape),
 });
 
-export const notifyShape = list(ruleShape, 'Who is told when it is in trouble, and when it is well again.', {
-  maxItems: 10,
-});
+export const notifyShape = list(
+  ruleShape,
+  'Alerting rules: the receivers to notify when this object has a problem, and when it recovers.',
+  {
+    maxItems: 10,
+  },
+);
 
 export type NotifyRule = Static<typeof ruleShape>;
 
 const notificationShape = closedObject({
-  id: text('The same however often it is sent: receivers tell repeats by it.'),
-  on: oneOf(alarmTypes, 'What is told.'),
-  to: text('Who is told.'),
-  receiver: text('The same for all objects of the namespace that tell the same receiver.'),
-  reason: text('One CamelCase word for machines.'),
-  message: text('For people.'),
-  job: optional(text('Cron jobs: which of its jobs.')),
-  since: time('Since when it is so.'),
-  time: time('When it was noticed.'),
-  endTime: optional(time('When all was well again.')),
-  state: oneOf(['Pending', 'Sent', 'GivenUp'], 'What has become of it.'),
-  attempts: optional(count('How often it was sent.')),
-  lastAttemptTime: optional(time('When it was last sent.')),
-  error: optional(text('Why the last attempt failed, or who did not get what others got.')),
+  id: text(
+    'A unique ID that stays the same when delivery is retried, so that receivers can detect duplicates.',
+  ),
+  on: oneOf(alarmTypes, 'The type of the alert.'),
+  to: text('A human-readable description of the receiver.'),
+  receiver: text(
+    'A key that identifies the receiver. It is the same for all objects in the namespace that notify this receiver.',
+  ),
+  reason: text('A machine-readable CamelCase reason for the alert.'),
+  message: text('A human-readable description of the alert.'),
+  job: optional(text('For a CronJob, the name of the job that the alert is about.')),
+  since: time('The time at which the reported state began.'),
+  time: time('The time at which the state was detected.'),
+  endTime: optional(time('The time at which the alert was resolved.')),
+  state: oneOf(
+    ['Pending', 'Sent', 'GivenUp'],
+    'The delivery state: Pending until the notification is delivered (Sent) or retries are abandoned (GivenUp).',
+  ),
+  attempts: optional(count('The number of delivery attempts so far.')),
+  lastAttemptTime: optional(time('The time of the last delivery attempt.')),
+  error: optional(
+    text(
+      'Why the last delivery attempt failed or, after a partial delivery, which recipients were not reached.',
+    ),
+  ),
 });
 
 export type Notification = Static<typeof notificationShape>;
 
-export const notificationsShape = list(notificationShape, 'Who was told what, and how that ended.');
+export const notificationsShape = list(
+  notificationShape,
+  'The notifications raised for this object, and the delivery state of each.',
+);

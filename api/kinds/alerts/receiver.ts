@@ -1,11 +1,17 @@
-/** Plain facts of `spec.notify`, for programs that do not load its schema. */
+/**
+ * Helpers for the alert receivers in `spec.notify`. Separate from notify.ts, so that clients can use them
+ * without loading the schema.
+ */
 import { createHash } from 'node:crypto';
 import type { Notification, NotifyRule } from './notify.ts';
 
-/** One of the ways out that a rule names. */
+/** One notification destination of a rule: a webhook, an email recipient list or an Alertmanager. */
 export type Receiver = Pick<NotifyRule, 'webhook' | 'email' | 'alertmanager'>;
 
-/** Its key is the same for the same receiver, whichever object names it. */
+/**
+ * A receiver and its key. The key is a hash of the receiver's configuration, so it is the same in every
+ * object that uses the receiver.
+ */
 export interface NamedReceiver {
   key: string;
   receiver: Receiver;
@@ -20,7 +26,10 @@ export function receiversOf({ webhook, email, alertmanager }: NotifyRule): Named
   return all.map((receiver) => ({ key: shortHash(receiver), receiver }));
 }
 
-/** For people. The path of an address can be as good as a password: it is left out. */
+/**
+ * Returns a human-readable label for a receiver. Shows only the host of a URL, because the path of a webhook
+ * URL often acts as a credential.
+ */
 export function wordsFor({ webhook, email, alertmanager }: Receiver): string {
   if (email) return `email ${email.to.join(', ')}`;
   if (alertmanager) return `alertmanager ${new URL(alertmanager.url).host}`;
@@ -29,12 +38,15 @@ export function wordsFor({ webhook, email, alertmanager }: Receiver): string {
     : `webhook ${new URL(webhook.url).host}`;
 }
 
-/** Whether somebody is still to be told: until then, the object must not go by itself. */
+/**
+ * Returns whether any notification is still waiting for delivery. Until then, the object must not be deleted
+ * automatically.
+ */
 export function hasUnsent(notifications: readonly Notification[] = []): boolean {
   return notifications.some(({ state }) => state === 'Pending');
 }
 
-/** Of anything that JSON can say. */
+/** Returns a 16-digit hexadecimal hash of a JSON-serializable value. */
 export function shortHash(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
 }

@@ -1,6 +1,7 @@
 /**
- * HorizontalPodAutoscaler (autoscaling/v2): how many replicas a workload has, by what its pods use. Its controller
- * (controllers/autoscaler) scales anything that has a subresource `scale`.
+ * HorizontalPodAutoscaler (autoscaling/v2) adjusts the replica count of a workload based on metrics such as
+ * the resource usage of its pods. Its controller (controllers/autoscaler) can scale any resource that has a
+ * `scale` subresource.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
@@ -38,7 +39,8 @@ export interface HorizontalPodAutoscaler extends KubeObject {
   };
 }
 
-const description = 'How many replicas a workload has, by what its pods use.';
+const description =
+  'Automatically adjusts the number of replicas of a workload, based on metrics such as the resource usage of its pods.';
 
 export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
   ...names.HorizontalPodAutoscaler,
@@ -50,31 +52,31 @@ export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
     {
       name: 'Reference',
       type: 'string',
-      description: 'What it scales.',
+      description: 'The kind and name of the workload being scaled.',
       cell: ({ spec }) => `${spec.scaleTargetRef?.kind}/${spec.scaleTargetRef?.name}`,
     },
     {
       name: 'Targets',
       type: 'string',
-      description: 'What is, and what should be.',
+      description: 'The current and target value of each metric.',
       cell: ({ spec, status }) => metricsCell(spec.metrics, status.currentMetrics),
     },
     {
       name: 'MinPods',
       type: 'string',
-      description: 'No fewer.',
+      description: 'The minimum number of replicas.',
       cell: ({ spec }) => String(spec.minReplicas ?? '<unset>'),
     },
     {
       name: 'MaxPods',
       type: 'string',
-      description: 'No more.',
+      description: 'The maximum number of replicas.',
       cell: ({ spec }) => String(spec.maxReplicas),
     },
     {
       name: 'Replicas',
       type: 'string',
-      description: 'How many there are.',
+      description: 'The current number of replicas.',
       cell: ({ status }) => String(status.currentReplicas ?? 0),
     },
     ageColumn,

@@ -1,6 +1,7 @@
 /**
- * The right size of a job's tasks: what the job allows (`spec.resources`), and what its tasks need by what they used
- * (`status.recommendation`), in the terms of Kubernetes' Vertical Pod Autoscaler.
+ * Schemas for vertical autoscaling of a job's tasks. `spec.resources` is the policy, and
+ * `status.recommendation` holds the requests recommended from observed usage. Field names follow the
+ * Kubernetes Vertical Pod Autoscaler.
  */
 import Type, { type Static } from 'typebox';
 import {
@@ -16,8 +17,8 @@ import {
 } from '../shapes.ts';
 
 const bounds = {
-  min: optional(quantities('The least that a container is to request: cpu and memory.')),
-  max: optional(quantities('The most that a container is to request: cpu and memory.')),
+  min: optional(quantities('The minimum cpu and memory requests to recommend for a container.')),
+  max: optional(quantities('The maximum cpu and memory requests to recommend for a container.')),
 };
 
 export const resourcesShape = closedObject(
@@ -25,7 +26,7 @@ export const resourcesShape = closedObject(
     mode: withDefault(
       oneOf(
         ['Off', 'Recommend', 'Auto'],
-        'Recommend tells in the status what its tasks should request. Auto also gives it to them: to new ones, and to running ones in place. Off does neither.',
+        'Recommend publishes recommended requests in status.recommendation. Auto also applies them: new tasks start with them, and running tasks are resized in place. Off disables both.',
       ),
       'Recommend',
     ),
@@ -33,50 +34,63 @@ export const resourcesShape = closedObject(
     containers: optional(
       list(
         closedObject({
-          name: text('Name of the container.'),
-          mode: optional(oneOf(['Off', 'Auto'], 'Off: this container keeps what the template says.')),
+          name: text('The name of the container.'),
+          mode: optional(
+            oneOf(['Off', 'Auto'], 'Set to Off to keep the requests of the template for this container.'),
+          ),
           ...bounds,
         }),
-        'Containers for which something else holds than for the others.',
+        'Per-container overrides of mode, min and max.',
         { mapKeys: ['name'] },
       ),
     ),
   },
-  { description: 'Whether its tasks get the size that their work needs, by what they used before.' },
+  {
+    description:
+      'Vertical autoscaling: recommends, and optionally applies, cpu and memory requests for the tasks based on their past usage.',
+  },
 );
 
 const containerRecommendation = closedObject({
   name: Type.String(),
-  target: quantities('What it should request.'),
-  lowerBound: quantities('Less than this is too little.'),
+  target: quantities('The recommended requests for the container.'),
+  lowerBound: quantities(
+    'The lowest reasonable requests. A container that requests less is under-provisioned.',
+  ),
   upperBound: quantities(
-    'More than this is wasted. The longer it was watched, the closer it is to the target.',
+    'The highest reasonable requests. Anything above them is likely to be wasted. The bound approaches the target as more usage is observed.',
   ),
   uncappedTarget: optional(
-    quantities('What it should request if there were no bounds; only where they matter.'),
+    quantities(
+      'The requests that would be recommended without the min and max limits. Set only if a limit changed the target.',
+    ),
   ),
 });
 
 export const recommendationShape = closedObject(
   {
-    containers: list(containerRecommendation, 'For each container of the template.', { mapKeys: ['name'] }),
-    since: time('When its tasks were first measured.'),
+    containers: list(containerRecommendation, 'The recommendation for each container of the template.', {
+      mapKeys: ['name'],
+    }),
+    since: time('The time at which the usage of the tasks was first measured.'),
     enoughSince: optional(
-      time('Since when there is enough evidence: a day of usage, or ten tasks that ran to their end.'),
+      time(
+        'The time at which enough data had been collected for a reliable recommendation: one day of usage, or ten tasks that ran to completion.',
+      ),
     ),
     resources: optional(resourcesShape),
     scaledBy: optional(
       list(
         Type.String(),
-        'Resources by whose use the number of its tasks is scaled: their requests stay as the template has them.',
+        'The resources whose utilization drives horizontal autoscaling of the job. Their requests keep the values of the template.',
       ),
     ),
-    runs: optional(count('Batch: tasks measured that ran to their end.')),
-    history: optional(text('What they used so far, for the controller that recommends.')),
+    runs: optional(count('For a Batch job, the number of measured tasks that ran to completion.')),
+    history: optional(text('The encoded usage history of the tasks. Internal to the vertical autoscaler.')),
   },
   {
     description:
-      'What its tasks should request, and, for a workload of Kubernetes, what its annotation says in place of spec.resources. Set by the right-size controller.',
+      'The recommended resource requests for the tasks. For a Kubernetes workload such as a Deployment, it also holds the policy from the gantry.dev/resources annotation, which replaces spec.resources. Set by the vertical autoscaler (the right-size controller).',
   },
 );
 

@@ -1,4 +1,7 @@
-/** Metrics of an autoscaler: what they are of, what they should be and are, and how kubectl shows them (`cpu: 12%/80%`). */
+/**
+ * Types for the metrics of a HorizontalPodAutoscaler (source, target and current value), and their formatting
+ * in the style of kubectl (`cpu: 12%/80%`).
+ */
 import type { LabelSelector } from '../../meta/label-selector.ts';
 
 export interface MetricValue {
@@ -17,7 +20,10 @@ export interface TargetReference {
   name: string;
 }
 
-/** What a metric is, and beside it what it should be (in a spec) or is (in a status). */
+/**
+ * The possible sources of a metric. `Value` adds the target value (in a spec) or the current value (in a
+ * status).
+ */
 interface MetricSources<Value> {
   resource?: { name: string } & Value;
   containerResource?: { name: string; container: string } & Value;
@@ -34,7 +40,10 @@ export interface MetricIdentifier {
 type MetricType = 'Resource' | 'ContainerResource' | 'Pods' | 'Object' | 'External';
 
 export type MetricSpec = { type: MetricType } & MetricSources<{ target: MetricTarget }>;
-/** Without a type where nobody could say: each is at the place of its metric. */
+/**
+ * The current value of the metric at the same index of `spec.metrics`. `type` is empty if the metric could
+ * not be read.
+ */
 export type MetricStatus = { type: MetricType | '' } & MetricSources<{ current: MetricValue }>;
 
 export const sourceFields = {

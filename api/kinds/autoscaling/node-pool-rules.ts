@@ -1,4 +1,4 @@
-/** What must hold between the fields of a NodePool. */
+/** Validation of a NodePool, beyond what its schema checks. */
 
 import { durationError, durationMs } from '../../../lib/duration.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
@@ -9,7 +9,10 @@ import { caBundleCauses, requiredValue } from '../causes.ts';
 import { machineLabel, poolLabel } from '../nodes/node-labels.ts';
 import type { NodePool, ProviderCall } from './node-pool-schema.ts';
 
-/** Its machines' ids, with a number and a mark of the pool behind the name, are names of nodes and hosts. */
+/**
+ * A machine ID is the pool name followed by a number and a pool-specific suffix. It must be short enough to
+ * serve as a node name and a hostname.
+ */
 export const maxPoolNameLength = 40;
 
 const dayMs = 86_400_000;
@@ -17,8 +20,8 @@ const dayMs = 86_400_000;
 export function nodePoolCauses({ spec }: NodePool): Cause[] {
   const { min, max, warm, balancedBy, template } = spec;
   return [
-    ...causeIf('spec.min', min > max && 'must not be more than max'),
-    ...causeIf('spec.warm', warm > max && 'must not be more than max'),
+    ...causeIf('spec.min', min > max && `must be less than or equal to spec.max (${max})`),
+    ...causeIf('spec.warm', warm > max && `must be less than or equal to spec.max (${max})`),
     ...causeIf('spec.balancedBy', balancedBy !== undefined && qualifiedNameError(balancedBy)),
     ...templateCauses(template),
     ...callCauses(spec.provision, 'spec.provision'),
@@ -36,16 +39,16 @@ function templateCauses({ cpu, memory, resources, labels, taints }: NodePool['sp
   const given = ['cpu', 'memory'].filter((name) => name in resources);
   return [
     ...given.flatMap((name) =>
-      causeIf(`spec.template.resources.${name}`, `belongs into spec.template.${name}`),
+      causeIf(`spec.template.resources.${name}`, `must not be set here; use spec.template.${name} instead`),
     ),
     ...Object.entries(amounts).flatMap(([name, amount]) =>
-      causeIf(fieldOf(name), amount <= 0 && 'must be more than 0'),
+      causeIf(fieldOf(name), amount <= 0 && 'must be greater than 0'),
     ),
     ...Object.entries(labels).flatMap(([key, value]) =>
       causeIf(
         `spec.template.labels.${key}`,
         [poolLabel, machineLabel].includes(key)
-          ? 'is set by the pool itself'
+          ? 'this label is reserved: the node pool sets it automatically'
           : (qualifiedNameError(key) ?? labelValueError(value)),
       ),
     ),
@@ -58,22 +61,25 @@ function templateCauses({ cpu, memory, resources, labels, taints }: NodePool['sp
 function callCauses({ command, webhook, timeout }: ProviderCall, path: string): Cause[] {
   const whose = (command === undefined) === (webhook === undefined);
   return [
-    ...(whose ? [requiredValue(path, 'exactly one of command and webhook')] : []),
+    ...(whose ? [requiredValue(path, 'must specify exactly one of command and webhook')] : []),
     ...causeIf(`${path}.command[0]`, command !== undefined && programError(command[0] ?? '')),
     ...causeIf(
       `${path}.command`,
-      command?.some((word) => word.includes('\0')) && 'must not have NUL characters',
+      command?.some((word) => word.includes('\0')) && 'must not contain NUL characters',
     ),
     ...(webhook ? webhookCauses(webhook, `${path}.webhook`) : []),
     ...periodCauses(`${path}.timeout`, timeout, 1000, 3_600_000),
   ];
 }
 
-/** A plain file name: which directory it is in, the operator of the controllers says. */
+/**
+ * Accepts only a plain file name. The cluster operator chooses the directory of provider programs with the
+ * controllers' --machine-providers flag.
+ */
 function programError(name: string): string | undefined {
   return /^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}$/.test(name)
     ? undefined
-    : 'must be the name of a program in the directory --machine-providers of the controllers, without a path';
+    : "must be a file name without a path: the name of a program in the controllers' --machine-providers directory";
 }
 
 function webhookCauses({ url, caBundle }: NonNullable<ProviderCall['webhook']>, path: string): Cause[] {
@@ -81,12 +87,13 @@ function webhookCauses({ url, caBundle }: NonNullable<ProviderCall['webhook']>, 
 }
 
 function urlError(text: string): string | undefined {
-  if (!URL.canParse(text)) return 'must be a URL such as https://machines.example.com/pools';
+  if (!URL.canParse(text)) return 'must be a valid URL, such as https://machines.example.com/pools';
   const { protocol, host, username, password, hash } = new URL(text);
   if (protocol !== 'https:' && !(protocol === 'http:' && isLoopback(host)))
-    return 'must begin with https://; http:// only for the machine of the controllers itself';
-  if (username !== '' || password !== '') return 'must not have a user or password: name a secret';
-  return hash === '' ? undefined : 'must not have a fragment';
+    return 'must begin with https:// (http:// is allowed only for loopback addresses)';
+  if (username !== '' || password !== '')
+    return 'must not contain a username or password; reference a Secret in the secret field instead';
+  return hash === '' ? undefined : 'must not contain a fragment (#...)';
 }
 
 function periodCauses(field: string, text: string, leastMs: number, mostMs: number): Cause[] {

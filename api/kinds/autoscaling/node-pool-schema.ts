@@ -1,4 +1,7 @@
-/** What a NodePool looks like. Its node is pool-template.ts, what must hold between its fields node-pool-rules.ts. */
+/**
+ * The NodePool schema. Cross-field validation is in node-pool-rules.ts, and pool-template.ts builds a Node
+ * from the pool's template.
+ */
 import Type, { type Static } from 'typebox';
 import { names } from '../names.ts';
 import { taintShape } from '../nodes/node.ts';
@@ -20,33 +23,40 @@ import {
 
 const templateShape = closedObject(
   {
-    cpu: quantity('Cores that tasks can have on such a machine.'),
-    memory: quantity('Memory that they can have.'),
+    cpu: quantity('The allocatable CPU of each machine, in cores.'),
+    memory: quantity('The allocatable memory of each machine.'),
     resources: withDefault(
       quantities(
-        'What else it has, such as ephemeral-storage or nvidia.com/gpu. Default: room for 110 tasks.',
+        'Other allocatable resources of each machine, such as ephemeral-storage or nvidia.com/gpu. The pods resource defaults to 110.',
       ),
       {},
     ),
-    labels: withDefault(stringMap('Labels of its node.'), {}),
+    labels: withDefault(stringMap('The labels of each node in the pool.'), {}),
     taints: withDefault(
-      list(taintShape, 'Taints of its node.', { mapKeys: ['key', 'effect'], mergeKey: false }),
+      list(taintShape, 'The taints of each node in the pool.', {
+        mapKeys: ['key', 'effect'],
+        mergeKey: false,
+      }),
       [],
     ),
   },
-  { description: 'What each machine of the pool is like.' },
+  { description: 'The resources, labels and taints of each machine in the pool.' },
 );
 
 const webhookShape = closedObject({
   url: text(
-    'https://…, or http:// on the machine of the controllers. It gets a POST with the request as JSON.',
+    'The URL that receives the request as a JSON POST. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
   ),
   secret: optional(
     text(
-      'A Secret in kube-system of the type gantry.dev/machine-provider: its token, and the host it is for.',
+      'The name of a Secret of type gantry.dev/machine-provider in kube-system. Its key `token` authenticates the request, and its key `host` names the host that may receive the token.',
     ),
   ),
-  caBundle: optional(text('Certificates, PEM in base64, that its own must lead to; else the system knows.')),
+  caBundle: optional(
+    text(
+      "Base64-encoded PEM CA certificates used to verify the webhook's certificate. Defaults to the system trust roots.",
+    ),
+  ),
 });
 
 const callShape = (description: string) =>
@@ -55,91 +65,135 @@ const callShape = (description: string) =>
       command: optional(
         list(
           Type.String({ maxLength: 4096 }),
-          'A program in the directory --machine-providers of the controllers, and its arguments. No shell reads them.',
+          "The name of a program in the controllers' --machine-providers directory, followed by its arguments. The command is not run in a shell.",
           { minItems: 1, maxItems: 64 },
         ),
       ),
       webhook: optional(webhookShape),
-      timeout: withDefault(text('How long it may take. It is called again after that.'), '2m'),
+      timeout: withDefault(
+        text('The timeout for one call, such as 2m. A call that times out is retried.'),
+        '2m',
+      ),
     },
-    { description: `${description} One of command and webhook.` },
+    { description: `${description} Specify exactly one of command and webhook.` },
   );
 
 const nodePoolSpecShape = closedObject(
   {
-    min: withDefault(count('Machines it always has.', { maximum: 1000 }), 0),
-    max: count('The most machines there can be, with those that are not returned yet.', { maximum: 1000 }),
-    warm: withDefault(count('Idle machines that are kept ready for what comes.', { maximum: 1000 }), 0),
+    min: withDefault(count('The minimum number of machines in the pool.', { maximum: 1000 }), 0),
+    max: count(
+      'The maximum number of machines in the pool, including machines that are still being deprovisioned.',
+      { maximum: 1000 },
+    ),
+    warm: withDefault(
+      count('The number of idle machines to keep ready for future tasks.', { maximum: 1000 }),
+      0,
+    ),
     cost: withDefault(
       Type.Number({
         minimum: 0,
-        description: 'Of a machine, beside those of other pools: the cheapest are fetched.',
+        description:
+          'The cost of one machine, relative to the machines of other pools. The autoscaler prefers the cheapest pools that can run the pending tasks.',
       }),
       1,
     ),
     template: templateShape,
     provision: callShape(
-      'Fetches a machine. It may be called again for the same id, and then fetches no other.',
+      'The call that provisions a machine. It must be idempotent: a repeated call with the same machine ID must not create a second machine.',
     ),
-    release: callShape('Returns a machine. It succeeds too when the machine is no more, or never was.'),
-    idleAfter: withDefault(text('How long a machine has nothing to do before it is returned.'), '10m'),
+    release: callShape(
+      'The call that deprovisions a machine. It must also succeed if the machine was already deleted or never existed.',
+    ),
+    idleAfter: withDefault(
+      text('How long a machine must be idle before it is deprovisioned, such as 10m.'),
+      '10m',
+    ),
     balancedBy: optional(
       text(
-        'A label of nodes, such as their zone. Of idle machines, those go first whose value most have. Default: the oldest.',
+        'A node label, such as the zone label, to keep the pool balanced by. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
       ),
     ),
-    arrivesWithin: withDefault(text('How long a machine may take to join. It is returned after that.'), '5m'),
-    lostAfter: withDefault(text('How long a node is unreachable before its machine is returned.'), '15m'),
+    arrivesWithin: withDefault(
+      text(
+        'How long a new machine may take to join the cluster. A machine that has not joined by then is deprovisioned.',
+      ),
+      '5m',
+    ),
+    lostAfter: withDefault(
+      text('How long a node may be unreachable before its machine is deprovisioned.'),
+      '15m',
+    ),
   },
-  { description: 'What machines there can be, and how they come and go.' },
+  {
+    description:
+      'The size limits of the pool, the shape of its machines, and how to provision and deprovision them.',
+  },
 );
 
 const machinePhases = ['Asked', 'Arriving', 'Joined', 'Leaving', 'Returning'] as const;
 
 const machineShape = closedObject(
   {
-    id: text('By which it is fetched and returned.'),
+    id: text('The machine ID that is passed to the provision and release calls.'),
     phase: oneOf(
       machinePhases,
-      'Asked: to be fetched. Arriving: fetched, has not joined. Joined: a node. Leaving: its tasks move. Returning: to be returned.',
+      'The lifecycle phase of the machine. Asked: waiting to be provisioned. Arriving: provisioned, but has not joined the cluster yet. Joined: registered as a node. Leaving: being drained. Returning: waiting to be deprovisioned.',
     ),
-    since: time('When that began.'),
-    node: optional(text('Its node.')),
-    failures: optional(count('Calls for it that have failed since.')),
-    retryTime: optional(time('When it is called for again.')),
-    message: optional(text('Why it is where it is.')),
+    since: time('The time at which the machine entered its current phase.'),
+    node: optional(text('The name of the node that the machine registered as.')),
+    failures: optional(count('The number of failed provider calls for the machine in its current phase.')),
+    retryTime: optional(time('The time at which the failed provider call will be retried.')),
+    message: optional(text('A human-readable explanation of why the machine is in its current phase.')),
   },
-  { description: 'A machine that is there, or may be.' },
+  { description: 'A machine that exists, or that may exist because it was requested from the provider.' },
 );
 
 const nodePoolStatusShape = closedObject(
   {
     wanted: optional(
       count(
-        'Nodes it is to have, those on their way included and those that leave not. By the scheduler; absent: min.',
+        'The desired number of nodes, including machines that have not joined yet and excluding nodes that are being removed. Set by the scheduler. If unset, spec.min applies.',
       ),
     ),
-    leaving: optional(list(Type.String(), 'Nodes to empty and return. By the scheduler.')),
-    reason: optional(text('Why it is to have so many. By the scheduler.')),
-    nodes: withDefault(count('Nodes it has.'), 0),
-    ready: withDefault(count('Of these, those that take tasks.'), 0),
-    arriving: withDefault(count('Machines that are asked for and have not joined.'), 0),
+    leaving: optional(
+      list(Type.String(), 'The names of the nodes to drain and deprovision. Set by the scheduler.'),
+    ),
+    reason: optional(
+      text('A human-readable explanation of the desired number of nodes. Set by the scheduler.'),
+    ),
+    nodes: withDefault(count('The current number of nodes in the pool.'), 0),
+    ready: withDefault(count('The number of nodes in the pool that are ready to accept tasks.'), 0),
+    arriving: withDefault(
+      count('The number of machines that were requested but have not joined the cluster yet.'),
+      0,
+    ),
     arrivalSeconds: optional(
       count(
-        'What the slowest of the latest machines took to join. For one that takes much longer, another is fetched.',
+        'The number of seconds that the slowest recent machine took to join. If a new machine takes much longer, the pool provisions an additional one.',
       ),
     ),
-    machines: optional(list(machineShape, 'Its machines.', { mapKeys: ['id'], maxItems: 2000 })),
-    asked: optional(count('How many machines were ever asked for: each has a number of its own.')),
-    failures: optional(count('Calls in a row that fetched nothing, and machines that did not join.')),
-    failure: optional(text('What the last of them said.')),
-    retryTime: optional(time('When the next one is asked for, after failures.')),
+    machines: optional(list(machineShape, 'The machines of the pool.', { mapKeys: ['id'], maxItems: 2000 })),
+    asked: optional(
+      count(
+        'The total number of machines that the pool has ever requested. Used to give each machine a unique number.',
+      ),
+    ),
+    failures: optional(
+      count(
+        'The number of consecutive provisioning failures: failed provision calls, and machines that never joined.',
+      ),
+    ),
+    failure: optional(text('The error message of the most recent provisioning failure.')),
+    retryTime: optional(
+      time('After a provisioning failure, the time at which the pool will next request a machine.'),
+    ),
     conditions: optional(conditionsShape),
   },
-  { description: 'What it has, and is to have.' },
+  { description: 'The current and desired size of the pool, and the state of its machines.' },
 );
 
-export const description = 'Machines that come when tasks wait for room, and go when they are idle.';
+export const description =
+  'An autoscaled group of identical machines. Machines are provisioned when tasks are pending for lack of capacity, and deprovisioned when they are idle.';
 
 export const nodePoolShape = objectShape(
   names.NodePool,

@@ -1,9 +1,10 @@
 /**
- * NodePool: machines of one sort that come when tasks wait for room, and go when they are idle. How they are fetched and
- * returned is up to two programs, or a webhook, of the operator's.
+ * NodePool is an autoscaled group of identical machines. Machines are provisioned when tasks are pending for
+ * lack of capacity, and deprovisioned when they are idle. The cluster operator supplies the programs or
+ * webhooks that do both.
  *
- * The scheduler decides (`status.wanted`, `leaving`, `reason`); controllers/node-pool carries it out, and writes the rest
- * of the status. A pool that is deleted returns its machines first.
+ * The scheduler decides the size (`status.wanted`, `leaving` and `reason`). controllers/node-pool acts on the
+ * decision and writes the rest of the status. A deleted pool deprovisions its machines before it is removed.
  */
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
@@ -29,36 +30,46 @@ export const nodePoolKind = defineKind<NodePool>({
   },
   columns: [
     nameColumn,
-    { name: 'Nodes', type: 'integer', description: 'Nodes it has.', cell: ({ status }) => status.nodes },
+    {
+      name: 'Nodes',
+      type: 'integer',
+      description: 'The current number of nodes.',
+      cell: ({ status }) => status.nodes,
+    },
     {
       name: 'Ready',
       type: 'integer',
-      description: 'Those that take tasks.',
+      description: 'The number of nodes that are ready to accept tasks.',
       cell: ({ status }) => status.ready,
     },
     {
       name: 'Arriving',
       type: 'integer',
-      description: 'Machines that are asked for and have not joined.',
+      description: 'The number of machines that were requested but have not joined yet.',
       cell: ({ status }) => status.arriving,
     },
     {
       name: 'Wanted',
       type: 'integer',
-      description: 'Nodes it is to have.',
+      description: 'The desired number of nodes.',
       cell: wantedNodes,
     },
-    { name: 'Min', type: 'integer', description: 'Machines it always has.', cell: ({ spec }) => spec.min },
+    {
+      name: 'Min',
+      type: 'integer',
+      description: 'The minimum number of machines.',
+      cell: ({ spec }) => spec.min,
+    },
     {
       name: 'Max',
       type: 'integer',
-      description: 'The most machines there can be.',
+      description: 'The maximum number of machines.',
       cell: ({ spec }) => spec.max,
     },
     {
       name: 'Status',
       type: 'string',
-      description: 'Whether it has what it is to have.',
+      description: 'Ready, or the reason why the pool is not in its desired state.',
       cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : stateOf(status)),
     },
     ageColumn,
@@ -66,14 +77,14 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Machine',
       type: 'string',
       priority: 1,
-      description: 'What each machine has.',
+      description: 'The CPU and memory of each machine.',
       cell: ({ spec: { template } }) => `cpu ${template.cpu}, memory ${template.memory}`,
     },
     {
       name: 'Reason',
       type: 'string',
       priority: 1,
-      description: 'Why it is to have so many.',
+      description: 'An explanation of the desired number of nodes.',
       cell: ({ status }) => status.reason ?? '',
     },
   ],
@@ -84,7 +95,10 @@ export const nodePoolKind = defineKind<NodePool>({
   },
 });
 
-/** The reason of the first condition that is not as it should be. */
+/**
+ * Returns the STATUS column: the reason of the first condition that is not True, `Ready` if all are True, or
+ * `Pending` if there are none yet.
+ */
 function stateOf({ conditions = [] }: NodePool['status']): string {
   if (conditions.length === 0) return 'Pending';
   return conditions.find(({ status }) => status !== 'True')?.reason ?? 'Ready';

@@ -1,6 +1,6 @@
 /**
- * HorizontalPodAutoscaler in the words of autoscaling/v1, which has one for CPU alone: the same object as in
- * autoscaling/v2, whose other metrics stay as they are when it is written.
+ * The autoscaling/v1 view of a HorizontalPodAutoscaler. The object is stored as autoscaling/v2. Version v1
+ * can express only a CPU utilization target, so a write through it leaves all other metrics unchanged.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
@@ -76,10 +76,11 @@ const newerColumns = autoscalerKind.columns.slice(1, -1) as readonly Column<Hori
 
 export const olderAutoscalerKind = defineKind<OlderAutoscaler>({
   ...names.OlderAutoscaler,
-  description: 'How many replicas a workload has, by the CPU that its pods use.',
+  description:
+    'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
   schema: kindShape(
     names.OlderAutoscaler,
-    'How many replicas a workload has, by the CPU that its pods use.',
+    'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
     'OlderAutoscaler',
   ),
   statusSubresource: true,

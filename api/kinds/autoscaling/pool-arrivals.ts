@@ -1,31 +1,52 @@
-/** How long the machines of a pool take to join, and when one is overdue: another is fetched then, as this one may never come. Pure. */
+/**
+ * Estimates how long a node pool's machines take to join the cluster, and decides when one is overdue. An
+ * overdue machine may never join, so the pool provisions an additional one. Pure functions.
+ */
 
-/** So little later than others is nothing unusual, however quick they are. */
+/**
+ * The minimum delay beyond the usual join time before a machine counts as overdue, even in a pool whose
+ * machines join quickly.
+ */
 const marginSeconds = 30;
-/** How much of the difference is forgotten with each machine that is quicker. */
+/**
+ * When a machine joins faster than the estimate, the estimate moves towards its join time by this fraction of
+ * the difference.
+ */
 const forgotten = 0.05;
 
-/** What the slowest of the latest took, after one more has joined. */
+/**
+ * Returns the updated join time estimate after a machine joined in `tookSeconds`. The estimate rises at once
+ * and decays slowly, so it tracks the slowest recent machine.
+ */
 export function arrivalSecondsAfter(known: number | undefined, tookSeconds: number): number {
   const fading = (known ?? 0) * (1 - forgotten) + tookSeconds * forgotten;
   return Math.max(Math.ceil(tookSeconds), Math.floor(fading));
 }
 
-/** Infinite until one has joined. */
+/**
+ * Returns the number of seconds after which a machine that has not joined is overdue, or infinity if no
+ * machine has joined yet.
+ */
 export function overdueAfterSeconds(arrivalSeconds: number | undefined): number {
   if (arrivalSeconds === undefined) return Number.POSITIVE_INFINITY;
   return arrivalSeconds + Math.max(marginSeconds, arrivalSeconds / 4);
 }
 
 interface Awaited {
-  /** Nodes that are wanted and not there. */
+  /** The desired number of nodes minus the current number. */
   missing: number;
-  /** For how long each machine that is asked for has been on its way. */
+  /**
+   * For each requested machine that has not joined yet, the number of seconds that the pool has waited for
+   * it.
+   */
   awaitedSeconds: readonly number[];
   arrivalSeconds: number | undefined;
 }
 
-/** How many more to ask for. Never are more than twice the missing on their way: a pool whose machines all stay away pays for each. */
+/**
+ * Returns how many more machines to request, including replacements for overdue ones. The machines in flight
+ * never exceed twice the number of missing nodes, because machines that never join still cost money.
+ */
 export function machinesLacking({ missing, awaitedSeconds, arrivalSeconds }: Awaited): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;
   return missing - awaitedSeconds.length + Math.min(overdue, Math.max(0, missing));

@@ -1,7 +1,10 @@
-/** How many nodes a pool is to have. Loads no schema. */
+/** Computes the desired size of a node pool. Does not load the NodePool schema. */
 import type { NodePool } from './node-pool-schema.ts';
 
-/** What the scheduler wants, within the bounds of the pool: those hold from the moment they are written. */
+/**
+ * Returns the size that the scheduler chose, clamped to `spec.min` and `spec.max` so that a change of those
+ * limits takes effect immediately. Returns 0 for a pool that is being deleted.
+ */
 export function wantedNodes({ metadata, spec, status }: NodePool): number {
   if (metadata.deletionTimestamp !== undefined) return 0;
   return Math.min(spec.max, Math.max(spec.min, status.wanted ?? spec.min));

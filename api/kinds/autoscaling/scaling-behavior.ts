@@ -1,13 +1,19 @@
-/** How fast a workload may be scaled, and for how long the past counts: in autoscalers, and in jobs that scale by themselves. */
+/**
+ * Schema and validation of scaling behavior: rate limits and stabilization windows. Shared by
+ * HorizontalPodAutoscalers and by jobs with `spec.scale`.
+ */
 import type { Cause } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
 import { closedObject, count, list, oneOf, optional, quantity } from '../shapes.ts';
 import type { ScalingBehavior, ScalingRules } from './scaling-rules.ts';
 
 const policyShape = closedObject({
-  type: oneOf(['Pods', 'Percent'], 'Whether value is a number of tasks, or a percentage of those there are.'),
-  value: count('By how much the number may change in the period.'),
-  periodSeconds: count('Seconds that the changes are counted in, at most 1800.'),
+  type: oneOf(
+    ['Pods', 'Percent'],
+    'The unit of value. Pods: an absolute number of tasks. Percent: a percentage of the current number of tasks.',
+  ),
+  value: count('The maximum change in the number of tasks within one period.'),
+  periodSeconds: count('The length of the period in seconds, from 1 to 1800.'),
 });
 
 const rulesShape = (way: string) =>
@@ -15,24 +21,36 @@ const rulesShape = (way: string) =>
     closedObject(
       {
         stabilizationWindowSeconds: optional(
-          count('Seconds of the past whose recommendations count too, at most 3600.'),
+          count(
+            'The number of seconds for which earlier recommendations are still considered, to prevent flapping. At most 3600.',
+          ),
         ),
         selectPolicy: optional(
-          oneOf(['Max', 'Min', 'Disabled'], 'Which policy counts, by what it allows. Default Max.'),
+          oneOf(
+            ['Max', 'Min', 'Disabled'],
+            'Which policy applies: the one that allows the largest change (Max) or the smallest (Min). Disabled turns off scaling in this direction. Defaults to Max.',
+          ),
         ),
-        policies: optional(list(policyShape, 'How fast it may go.')),
-        tolerance: optional(quantity('How far from its target a metric may be without effect. Default 0.1.')),
+        policies: optional(list(policyShape, 'Limits on how fast the number of tasks may change.')),
+        tolerance: optional(
+          quantity(
+            'The fraction by which a metric may differ from its target without triggering scaling. Defaults to 0.1.',
+          ),
+        ),
       },
-      { description: `Of scaling ${way}.` },
+      { description: `The rules for scaling ${way}.` },
     ),
   );
 
 export const behaviorShape = closedObject(
   { scaleUp: rulesShape('up'), scaleDown: rulesShape('down') },
-  { description: "How fast the number of tasks changes, as in Kubernetes' HorizontalPodAutoscaler." },
+  {
+    description:
+      'Controls how fast the number of tasks changes. Works like spec.behavior of a Kubernetes HorizontalPodAutoscaler.',
+  },
 );
 
-/** `path`: where the whole one stands in its object. */
+/** Validates the scale-up and scale-down rules. `path` is the field path of `behavior` in its object. */
 export function behaviorCauses(behavior: ScalingBehavior | undefined, path: string): Cause[] {
   return (['scaleUp', 'scaleDown'] as const).flatMap((way) => rulesCauses(behavior?.[way], `${path}.${way}`));
 }

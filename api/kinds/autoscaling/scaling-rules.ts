@@ -1,4 +1,7 @@
-/** How fast a workload is scaled where it does not say, as Kubernetes documents it. Loads no schema. */
+/**
+ * The default scaling behavior, as documented for the Kubernetes HorizontalPodAutoscaler. Does not load any
+ * schema.
+ */
 
 export interface ScalingRules {
   stabilizationWindowSeconds?: number;
@@ -22,7 +25,7 @@ const defaultRules = {
   scaleDown: { selectPolicy: 'Max', policies: [percentRule] },
 } satisfies ScalingBehavior;
 
-/** With what is not said. */
+/** Returns the behavior with defaults filled in for every unset field. */
 export function wholeBehavior({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
   return {
     scaleUp: { ...defaultRules.scaleUp, ...scaleUp },

@@ -1,9 +1,10 @@
 /**
- * What a job's tasks get in mode Auto: the resources of its template, or the recommended ones where those are too small or
- * wasteful. The template itself stays as its author wrote it, and so does its hash. For clients that do not load the schema.
+ * Computes the resources of a job's tasks when vertical autoscaling is in Auto mode. Tasks keep the requests
+ * of the template unless those are too low or too high. The template and its hash are never modified. Clients
+ * can use this file without loading the Job schema.
  *
- *   between the bounds of the recommendation ──▶ as it is
- *   outside of them                          ──▶ the target; limits keep their ratio to the requests
+ *   request within the recommended bounds  ──▶ unchanged
+ *   request outside the bounds             ──▶ the recommended target; the limit keeps its ratio to the request
  */
 import {
   canonicalQuantity,
@@ -30,22 +31,32 @@ interface Sized {
 export const sizedResources = ['cpu', 'memory'] as const;
 export type SizedResource = (typeof sizedResources)[number];
 
-/** Limits that are no requests are told in these. */
+/**
+ * A scaled limit that differs from its request is rounded up to a multiple of this step (1 MiB for memory).
+ */
 const limitSteps: Record<string, number> = { memory: 1024 ** 2 };
 
-/** What the job allows; that of a workload of Kubernetes says so in an annotation. */
+/**
+ * Returns the job's vertical autoscaling policy. A Kubernetes workload sets it in an annotation, which is
+ * copied to `status.recommendation.resources`.
+ */
 export function sizingOf({ spec, status }: Sized): JobResources | undefined {
   return spec.resources ?? status.recommendation?.resources;
 }
 
-/** Whether the job's tasks are given what is recommended; `container`: whether this one is. */
+/**
+ * Returns whether recommendations are applied to the job's tasks (Auto mode). If `container` is given, also
+ * checks that this container has not opted out.
+ */
 export function isSizedByUse(job: Sized, container?: string): boolean {
   const resources = sizingOf(job);
   const own = resources?.containers?.find(({ name }) => name === container);
   return resources?.mode === 'Auto' && own?.mode !== 'Off';
 }
 
-/** What these allow the container to request. */
+/**
+ * Returns the minimum and maximum requests that the policy allows for a container, including its overrides.
+ */
 export function boundsOf(
   resources: JobResources | undefined,
   container: string,
@@ -57,13 +68,19 @@ export function boundsOf(
   };
 }
 
-/** The spec of tasks as the job wants them now; the same object when it changes nothing. */
+/**
+ * Returns the task spec with the job's current recommendations applied, or the same object if nothing
+ * changes.
+ */
 export function sizedSpec<S extends Parts>(job: Sized, spec: S): S {
   if (!job.status.recommendation || !isSizedByUse(job)) return spec;
   return withSizes(spec, (container) => sizesOf(job, container));
 }
 
-/** The spec with other requests for some containers, and limits in the same ratio to them as before. */
+/**
+ * Returns the spec with the requests from `sizes` applied to each container. Limits keep their ratio to the
+ * requests.
+ */
 export function withSizes<S extends Parts>(spec: S, sizes: (container: Container) => ResourceAmounts): S {
   const take = <C extends Container>(container: C): C => {
     const resources = resized(container.resources, sizes(container));
@@ -83,7 +100,7 @@ interface Amounts {
   most: ResourceAmounts;
 }
 
-/** Each of a job's tasks is compared with the same recommendation. */
+/** Caches parsed quantities, because every task of a job is compared with the same recommendation. */
 const parsed = new WeakMap<ContainerRecommendation, Amounts>();
 
 function amountsOf(recommended: ContainerRecommendation): Amounts {
@@ -98,7 +115,10 @@ function amountsOf(recommended: ContainerRecommendation): Amounts {
   return amounts;
 }
 
-/** What the job changes of the requests of this container; nothing where they are right, or not its to change. */
+/**
+ * Returns the requests to override for a container. Omits requests that are within the recommended bounds or
+ * that the vertical autoscaler must not change.
+ */
 export function sizesOf(
   job: Sized,
   { name, resources }: Pick<Container, 'name' | 'resources'>,

@@ -1,4 +1,7 @@
-/** What a job may say of the size of its tasks. Loads no schema. */
+/**
+ * Validation and warnings for a job's vertical autoscaling policy (`spec.resources`). Does not load any
+ * schema.
+ */
 import type { Cause } from '../../meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
 import type { JobResources } from './job-sizing.ts';
@@ -24,8 +27,13 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
     const at = `${path}.containers[${index}]`;
     const stranger = known.has(container.name)
       ? []
-      : [{ field: `${at}.name`, message: `the template has no container ${JSON.stringify(container.name)}` }];
-    // What it does not say itself holds for all.
+      : [
+          {
+            field: `${at}.name`,
+            message: `the template has no container named ${JSON.stringify(container.name)}`,
+          },
+        ];
+    // A container inherits the job-wide bounds that it does not override.
     const effective = {
       min: { ...resources.min, ...container.min },
       max: { ...resources.max, ...container.max },
@@ -35,14 +43,18 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
   return [...boundsCauses(resources, resources, path), ...own];
 }
 
-/** `given`: what is written at `path`; `effective`: what holds then. */
+/**
+ * Validates min and max. `given` holds the bounds written at `path`, and `effective` also includes the
+ * inherited ones.
+ */
 function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
   const [least, most] = [resourceAmounts(effective.min), resourceAmounts(effective.max)];
   const each = (['min', 'max'] as const).flatMap((which) =>
     Object.entries(resourceAmounts(given[which])).flatMap(([name, amount]): Cause[] => {
       const field = `${path}.${which}[${name}]`;
-      if (!resizable.includes(name)) return [{ field, message: 'only cpu and memory have a right size' }];
-      return amount > 0 ? [] : [{ field, message: 'must be more than nothing' }];
+      if (!resizable.includes(name))
+        return [{ field, message: 'vertical autoscaling supports only cpu and memory' }];
+      return amount > 0 ? [] : [{ field, message: 'must be greater than 0' }];
     }),
   );
   const crossed = resizable.flatMap((name): Cause[] => {
@@ -52,17 +64,20 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
     const which = given.min?.[name] === undefined ? 'max' : 'min';
     const relation =
       which === 'min'
-        ? `must not be more than the max of ${formatAmount(name, to)}`
-        : `must not be less than the min of ${formatAmount(name, from)}`;
+        ? `must be less than or equal to max (${formatAmount(name, to)})`
+        : `must be greater than or equal to min (${formatAmount(name, from)})`;
     return [{ field: `${path}.${which}[${name}]`, message: relation }];
   });
   return [...each, ...crossed];
 }
 
-/** No container starts in less. */
+/** No container can start with less memory than this. */
 const leastMemoryBytes = 1024 ** 2;
 
-/** A bound whose unit was forgotten: tasks would be given next to no memory. `path`: where the resources stand. */
+/**
+ * Warns about a maximum memory bound that is so small that its unit was probably forgotten. `path` is the
+ * field path of the policy in its object.
+ */
 export function sizingWarnings(resources: JobResources | undefined, path: string): string[] {
   if (!resources) return [];
   const own = (resources.containers ?? []).map(({ max }, index) => ({
@@ -72,7 +87,7 @@ export function sizingWarnings(resources: JobResources | undefined, path: string
   return [{ max: resources.max, at: path }, ...own].flatMap(({ max, at }) =>
     (resourceAmounts(max)['memory'] ?? leastMemoryBytes) < leastMemoryBytes
       ? [
-          `${at}.max[memory]: ${max?.['memory']} is in bytes, and no container runs in so little: write Mi or Gi`,
+          `${at}.max[memory]: ${max?.['memory']} is interpreted as bytes, which is too little to run a container; use a unit such as Mi or Gi`,
         ]
       : [],
   );

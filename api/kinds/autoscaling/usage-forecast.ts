@@ -1,22 +1,27 @@
 /**
- * What a task will use of a resource, from what it used: a histogram of its use in which old times fade, and a
- * peak that follows growth at once and shrinks slowly (Borg, EuroSys'15 section 5.5; Autopilot, EuroSys'20).
- * Plain data: it can be stored and sent as JSON. Amounts are in whatever unit the caller counts in, from 1 on.
+ * Forecasts a task's usage of one resource from its history. It combines an exponentially decaying histogram
+ * with a peak that rises immediately and falls slowly (Borg, EuroSys'15 section 5.5; Autopilot, EuroSys'20).
+ *
+ * A forecast is plain data that can be stored and sent as JSON. The caller chooses the unit of the amounts;
+ * the smallest amount that the histogram distinguishes is 1.
  */
 
 export interface UsageForecast {
-  /** When use was last observed, in ms since the epoch. */
+  /** The time of the last observation, in milliseconds since the epoch. */
   atMs: number;
-  /** The highest use, as far as it is not long ago. */
+  /** The recent peak usage. It decays towards the current usage. */
   peak: number;
-  /** Time with as much use as a bucket stands for, by its number; newer times count more. */
+  /**
+   * The histogram: for each bucket index, the seconds spent at that level of usage. Older observations have
+   * decayed and weigh less.
+   */
   weights: Readonly<Record<string, number>>;
 }
 
 export interface Fading {
-  /** After this time an observation counts half in the histogram. */
+  /** The time after which an observation has half its original weight in the histogram. */
   halfLifeMs: number;
-  /** After this time the peak is half as far above what is used now. */
+  /** The time after which the gap between the peak and the current usage has halved. */
   peakHalfLifeMs: number;
 }
 
@@ -26,36 +31,42 @@ export interface Observation {
 }
 
 export interface Caution {
-  /** The share of time, 0 to 1, in which use is to be below the forecast. */
+  /** The fraction of time, from 0 to 1, for which usage should stay below the forecast. */
   quantile: number;
-  /** What is added, as a part of it: 0.1 is a tenth more. */
+  /** The safety margin added to the forecast, as a fraction: 0.1 adds 10%. */
   margin: number;
 }
 
 export const usualFading: Fading = { halfLifeMs: 6 * 3600_000, peakHalfLifeMs: 5 * 60_000 };
 export const usualCaution: Caution = { quantile: 0.98, margin: 0.15 };
 
-/** Each bucket reaches so much further than the one before. */
+/** The ratio between the upper bounds of consecutive histogram buckets. */
 const bucketGrowth = 1.05;
 const leastWeight = 1e-6;
-/** An observation stands for the time since the one before, within these bounds. */
+/** An observation is weighted by the seconds since the previous one, clamped to this range. */
 const [leastSeconds, mostSeconds] = [1, 60];
 
-/** Before anything is known: the task may use all this, usually what it requests. */
+/**
+ * Returns the initial forecast for a task without observations. It assumes that the task may use all of
+ * `peak`, which is usually its request.
+ */
 export function forecastOf(peak: number, atMs: number): UsageForecast {
   return { atMs, peak, weights: {} };
 }
 
-/** What was used since the last time: by one, or by many of a kind. */
+/** The usage observed since the last update, from one task or from several similar tasks. */
 export interface Uses {
-  /** How long each amount was used. */
+  /** Each observed amount, and for how many seconds it was used. */
   times: readonly { amount: number; seconds: number }[];
-  /** The most that counts as used now. */
+  /** The current peak usage. */
   peak: number;
   atMs: number;
 }
 
-/** The forecast after one more observation. Amounts that are no numbers tell nothing; a clock set back loses no time. */
+/**
+ * Returns the forecast updated with one observation. Ignores negative and non-finite amounts. If the clock
+ * moved backwards, the elapsed time counts as zero.
+ */
 export function withUse(
   forecast: UsageForecast,
   { amount, atMs }: Observation,
@@ -91,7 +102,10 @@ export function withUses(
 
 const isAmount = (amount: number): boolean => Number.isFinite(amount) && amount >= 0;
 
-/** What use was below for this share (0 to 1) of the time, at most 5 % too high; 0 when none was observed. */
+/**
+ * Returns the usage at quantile `share` (0 to 1), overestimated by at most 5%. Returns 0 if there are no
+ * observations.
+ */
 export function usageQuantile({ weights }: UsageForecast, share: number): number {
   const buckets = Object.keys(weights)
     .map(Number)
@@ -105,12 +119,18 @@ export function usageQuantile({ weights }: UsageForecast, share: number): number
   return 0;
 }
 
-/** What to expect: its recent peak or its long-time use, whichever is more, and a margin. */
+/**
+ * Returns the expected usage: the larger of the recent peak and the long-term quantile, plus the safety
+ * margin.
+ */
 export function expectedUse(forecast: UsageForecast, { quantile, margin }: Caution = usualCaution): number {
   return Math.max(forecast.peak, usageQuantile(forecast, quantile)) * (1 + margin);
 }
 
-/** One forecast for a task of a kind, from those of several: the time of all, and the highest peak. */
+/**
+ * Merges the forecasts of several similar tasks into one, by adding their histograms and taking the highest
+ * peak.
+ */
 export function mergedForecast(forecasts: readonly UsageForecast[]): UsageForecast {
   const weights: Record<string, number> = {};
   for (const one of forecasts)
@@ -122,7 +142,7 @@ export function mergedForecast(forecasts: readonly UsageForecast[]): UsageForeca
   };
 }
 
-/** Bucket 0 is no use at all. */
+/** Returns the index of the histogram bucket for an amount. Bucket 0 holds zero usage. */
 function bucketOf(amount: number): number {
   return amount === 0 ? 0 : 1 + Math.max(0, Math.ceil(Math.log(amount) / Math.log(bucketGrowth) - 1e-9));
 }

@@ -1,8 +1,14 @@
-/** Keeps a stand-in off the node that the task it takes the place of is to leave, and forgets that later. Pure. */
+/**
+ * Adds and removes the node affinity that keeps a replacement task off the node that the original task is
+ * leaving. Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Job } from '../jobs/job.ts';
 
-/** Annotation of a stand-in: the node it was kept from, because the task that it takes the place of was to leave it. */
+/**
+ * Annotation on a replacement task: the name of the node that it must avoid, because the task that it
+ * replaces is leaving that node.
+ */
 export const awayFromAnnotation = 'gantry.dev/away-from';
 
 type Placeable = Pick<Job['spec']['template']['spec'], 'affinity'>;
@@ -13,11 +19,12 @@ const notOn = (node: string) => ({
   values: [node],
 });
 
-/** The spec of a task that is to go anywhere but there. */
+/** Returns the task spec with a required node affinity that excludes `node`. */
 export function awayFrom<Spec extends Placeable>(node: string, spec: Spec): Spec {
   const terms = requiredTerms(spec);
   if (!terms) return withRequiredTerms(spec, [{ matchFields: [notOn(node)] }]);
-  // A term without requirements matches no node, and must not begin to.
+  // An empty term matches no nodes. Leave it empty, because adding the exclusion would make it match every
+  // other node.
   const narrowed = terms.map((term) =>
     (term.matchExpressions ?? []).length + (term.matchFields ?? []).length === 0
       ? term
@@ -26,7 +33,10 @@ export function awayFrom<Spec extends Placeable>(node: string, spec: Spec): Spec
   return withRequiredTerms(spec, narrowed);
 }
 
-/** The same, undone: of the spec of a stand-in that may go anywhere again, as any other task of its job. */
+/**
+ * Returns the task spec without the affinity that excludes `node`, so that the replacement can run on the
+ * same nodes as any other task of its job.
+ */
 export function withoutDetour<Spec extends Placeable>(node: string | undefined, spec: Spec): Spec {
   if (node === undefined) return spec;
   const terms = requiredTerms(spec)?.map(({ matchFields = [], ...term }) => {

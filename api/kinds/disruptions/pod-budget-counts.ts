@@ -1,6 +1,6 @@
 /**
- * How a PodDisruptionBudget stands, as policy/v1 counts: for the API server, which keeps it, and the controller,
- * which shows it. Pure; loads no schema.
+ * Computes the status counts of a PodDisruptionBudget with policy/v1 semantics. The API server uses them to
+ * enforce the budget, and the disruption controller to report its status. Pure functions that load no schema.
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
@@ -19,15 +19,15 @@ export interface PodBudgetCounts {
   disruptionsAllowed: number;
 }
 
-/** Who makes tasks anew. */
+/** The controller, such as a job, that recreates a task when it is removed. */
 export interface Keeper {
-  /** Of its own among all keepers of the namespace. */
+  /** Uniquely identifies the controller within the namespace. */
   key: string;
-  /** How many tasks it wants there to be. */
+  /** The controller's desired number of tasks. */
   wanted: number;
 }
 
-/** Whether the budget covers tasks of these labels; without a selector it covers none. */
+/** Returns whether the budget selects tasks with these labels. A budget without a selector selects none. */
 export function coversLabels(
   { spec: { selector } }: PodDisruptionBudget,
   labels: Readonly<Record<string, string>> | undefined,
@@ -36,8 +36,9 @@ export function coversLabels(
 }
 
 /**
- * `tasks` are those the budget covers. Undefined when it counts from how many there should be (all but a plain
- * minAvailable do), and there are tasks of which nobody says that.
+ * Computes the counts for a budget, given the `tasks` that it selects. Every form except an integer
+ * `minAvailable` depends on the desired number of tasks. In that case, returns undefined if some task has no
+ * controller that provides this number.
  */
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,

@@ -1,7 +1,7 @@
 /**
- * PodDisruptionBudget (policy/v1): how many of the tasks a selector finds must stay when tasks are ended by choice.
- * Kept by the eviction subresource and by preemption (api/server/writes/disruption-guard.ts); the disruption controller
- * says in the status how it stands.
+ * PodDisruptionBudget (policy/v1) limits how many of the selected tasks voluntary disruptions may take down.
+ * The eviction subresource and preemption enforce it (api/server/writes/disruption-guard.ts), and the
+ * disruption controller reports its status.
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -27,12 +27,21 @@ const podDisruptionBudgetShape = objectShape(
     spec: withDefault(
       closedObject({
         selector: optional({ ...labelSelectorShape, 'x-kubernetes-patch-strategy': 'replace' }),
-        minAvailable: optional(intOrPercent('How many (or which share, rounded up) must be healthy.')),
+        minAvailable: optional(
+          intOrPercent(
+            'The number or percentage (rounded up) of selected tasks that must remain healthy after an eviction.',
+          ),
+        ),
         maxUnavailable: optional(
-          intOrPercent('How many (or which share, rounded up) may be away; only for tasks of jobs.'),
+          intOrPercent(
+            'The number or percentage (rounded up) of selected tasks that may be unavailable after an eviction. Works only for tasks that belong to a job.',
+          ),
         ),
         unhealthyPodEvictionPolicy: optional(
-          oneOf(['IfHealthyBudget', 'AlwaysAllow'], 'When tasks that run and are not ready may go.'),
+          oneOf(
+            ['IfHealthyBudget', 'AlwaysAllow'],
+            'When running tasks that are not ready may be evicted: only while the budget is satisfied (IfHealthyBudget), or always (AlwaysAllow).',
+          ),
         ),
       }),
       {},
@@ -40,24 +49,27 @@ const podDisruptionBudgetShape = objectShape(
     status: withDefault(
       closedObject({
         observedGeneration: optional(Type.Integer()),
-        currentHealthy: withDefault(count('Tasks that are healthy.'), 0),
-        desiredHealthy: withDefault(count('Tasks that must be healthy.'), 0),
-        expectedPods: withDefault(count('Tasks there should be.'), 0),
-        disruptionsAllowed: withDefault(count('Tasks that may go by choice, now.'), 0),
-        disruptedPods: optional(kept('Pods that are about to go, and since when.')),
+        currentHealthy: withDefault(count('The current number of healthy tasks.'), 0),
+        desiredHealthy: withDefault(count('The minimum number of tasks that must be healthy.'), 0),
+        expectedPods: withDefault(count('The expected total number of tasks that the budget covers.'), 0),
+        disruptionsAllowed: withDefault(count('The number of tasks that may currently be evicted.'), 0),
+        disruptedPods: optional(
+          kept('The pods whose eviction is in progress, each with the time at which it started.'),
+        ),
         conditions: optional(conditionsShape),
       }),
       {},
     ),
   },
-  'How many tasks must stay when tasks are ended by choice.',
+  'Limits how many of the selected tasks may be taken down by voluntary disruptions, such as a node drain.',
 );
 
 export type PodDisruptionBudget = Static<typeof podDisruptionBudgetShape>;
 
 export const podDisruptionBudgetKind = defineKind<PodDisruptionBudget>({
   ...names.PodDisruptionBudget,
-  description: 'How many tasks must stay when tasks are ended by choice.',
+  description:
+    'Limits how many of the selected tasks may be taken down by voluntary disruptions, such as a node drain.',
   schema: podDisruptionBudgetShape,
   statusSubresource: true,
   columns: [
@@ -65,19 +77,19 @@ export const podDisruptionBudgetKind = defineKind<PodDisruptionBudget>({
     {
       name: 'Min Available',
       type: 'string',
-      description: 'How many must be healthy.',
+      description: 'The number or percentage of tasks that must remain healthy.',
       cell: ({ spec }) => shown(spec.minAvailable),
     },
     {
       name: 'Max Unavailable',
       type: 'string',
-      description: 'How many may be away.',
+      description: 'The number or percentage of tasks that may be unavailable.',
       cell: ({ spec }) => shown(spec.maxUnavailable),
     },
     {
       name: 'Allowed Disruptions',
       type: 'integer',
-      description: 'How many may go now.',
+      description: 'The number of tasks that may currently be evicted.',
       cell: ({ status }) => status.disruptionsAllowed,
     },
     ageColumn,

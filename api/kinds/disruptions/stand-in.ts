@@ -1,8 +1,8 @@
 /**
- * Moves without a gap: a task that is to leave its node stays until another of its index, its stand-in, is ready
- * elsewhere. The API server marks it (verbs/eviction.ts), the job controller makes the stand-in and ends the task
- * (controllers/job/plan-service.ts). A move is given up when there is no stand-in in time; the task stays then.
- * Loads no schema.
+ * Surge eviction moves a task without downtime. The task keeps running until a replacement with the same
+ * index is ready on another node. The API server marks the task as leaving (verbs/eviction.ts), and the job
+ * controller creates the replacement and then terminates the task (controllers/job/plan-service.ts). If the
+ * replacement is not ready in time, the move is abandoned and the task stays. Does not load any schema.
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
@@ -12,25 +12,34 @@ import { isFinished, progressSeconds, wantedTasks } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
-/** Annotation of an Eviction, or of a task for all its evictions: with the value `first` the stand-in comes first. */
+/**
+ * Annotation on an Eviction, or on a task to cover all its evictions. The value `first` requests that a
+ * replacement is ready before the task terminates.
+ */
 export const standInAnnotation = 'gantry.dev/stand-in';
 export const standInFirst = 'first';
-/** Annotation of such an Eviction: why, in words for people. */
+/** Annotation on a surge Eviction: a human-readable reason for moving the task. */
 export const moveReasonAnnotation = 'gantry.dev/reason';
 
-/** Why tasks of the job end before others take their place; undefined: the other comes first. */
+/**
+ * Returns why the job's tasks must terminate before their replacements start, or undefined if a replacement
+ * can start first.
+ */
 export function whyNoStandIn(job: Job): string | undefined {
   const { type, suspend, runPolicy, identity, update } = job.spec;
-  if (type === 'Batch') return 'it is batch work, which begins anew elsewhere';
-  if (type === 'PerNode') return 'it belongs to its node';
-  if (suspend || isFinished(job)) return 'its job does not run';
+  if (type === 'Batch') return 'it is a Batch job, whose tasks restart from the beginning on another node';
+  if (type === 'PerNode') return 'it is a PerNode job, whose tasks are tied to their nodes';
+  if (suspend || isFinished(job)) return 'the job is suspended or finished';
   if (runPolicy === 'AtMostOnce') return 'its runPolicy is AtMostOnce';
-  if (identity) return 'its name is that of one task';
+  if (identity) return 'spec.identity allows only one task per name at a time';
   if (resolveCount(update.maxSurge, wantedTasks(job), 'up') === 0) return 'spec.update.maxSurge is 0';
   return undefined;
 }
 
-/** When a move of the task is, or was, given up; undefined: it is not to leave. */
+/**
+ * Returns the time at which the task's move is abandoned, which may be in the past. Returns undefined if the
+ * task is not marked as leaving.
+ */
 export function leavingUntilMs(job: Job, { metadata, status }: Task): number | undefined {
   const leaving = conditionOf(status.conditions, leavingCondition);
   if (leaving?.status !== 'True' || metadata.deletionTimestamp !== undefined) return undefined;
@@ -42,12 +51,15 @@ export function isLeaving(job: Job, task: Task, nowMs: number): boolean {
   return untilMs !== undefined && nowMs < untilMs && whyNoStandIn(job) === undefined;
 }
 
-/** Of a task and all that come after it at its place in the job. */
+/** Returns a key (namespace, job and index) that a task shares with all its replacements. */
 export function placeKeyOf({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.job}/${spec.index}`;
 }
 
-/** Of these tasks, those that are to leave their nodes and have stand-ins that are `ready`: they are missed by nobody. */
+/**
+ * Returns the tasks that are marked as leaving and whose replacement satisfies `ready`. Terminating them does
+ * not reduce availability.
+ */
 export function relievedTasks(tasks: readonly Task[], ready: (task: Task) => boolean): ReadonlySet<Task> {
   const leaving = tasks.filter(isMarked);
   if (leaving.length === 0) return new Set();
@@ -55,7 +67,7 @@ export function relievedTasks(tasks: readonly Task[], ready: (task: Task) => boo
   return new Set(leaving.filter((task) => taken.has(placeKeyOf(task))));
 }
 
-/** Another task of its place that is not told to end. */
+/** Returns the task's replacement: another task with the same job and index that is not being deleted. */
 export function standInOf(task: Task, tasks: readonly Task[]): Task | undefined {
   const { uid } = task.metadata;
   const place = placeKeyOf(task);
@@ -67,7 +79,10 @@ export function standInOf(task: Task, tasks: readonly Task[]): Task | undefined 
   );
 }
 
-/** Whether it was told to leave; it may have been given up meanwhile (isLeaving). */
+/**
+ * Returns whether the task is marked as leaving its node. The move may have timed out since; `isLeaving` also
+ * checks that.
+ */
 export function isMarked({ status }: Pick<Task, 'status'>): boolean {
   return isConditionTrue(status.conditions, leavingCondition);
 }

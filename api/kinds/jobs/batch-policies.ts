@@ -1,72 +1,112 @@
 /**
- * When a batch is over before every index has succeeded, and which failures count: fields that a Job of gantry.dev and
- * one of batch/v1 have alike. Their rules are in batch-policy-rules.ts, what becomes of them in controllers/job/batch-end.ts.
+ * Schemas for the failure and success policies of a batch job: which failures count, and when the job
+ * finishes before every index has succeeded. The gantry.dev Job and the batch/v1 Job share these fields.
+ * batch-policy-rules.ts validates them, and controllers/job/batch-end.ts applies them.
  */
 import Type, { type Static, type TSchema } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';
 
 const exitCodesShape = closedObject(
   {
-    containerName: optional(text('The container that ended so; default: any.')),
-    operator: oneOf(['In', 'NotIn'], 'Whether the exit code is among the values.'),
-    values: list(Type.Integer(), 'Exit codes in order; 0 means nothing to In.', {
-      minItems: 1,
-      maxItems: 255,
-    }),
+    containerName: optional(
+      text('Restricts the check to the container with this name. If unset, all containers are checked.'),
+    ),
+    operator: oneOf(
+      ['In', 'NotIn'],
+      'In matches if an exit code is one of the values. NotIn matches if it is not.',
+    ),
+    values: list(
+      Type.Integer(),
+      'The exit codes, in ascending order and without duplicates. 0 is not allowed with the In operator.',
+      {
+        minItems: 1,
+        maxItems: 255,
+      },
+    ),
   },
-  { description: 'Exit codes of its containers, those that are 0 aside.' },
+  {
+    description:
+      "Matches a failed task by its containers' exit codes. Containers that exited with code 0 are ignored.",
+  },
 );
 
 const conditionShape = closedObject({
-  type: text('CamelCase name, such as DisruptionTarget: its node ended it for want of something.'),
-  status: withDefault(oneOf(['True', 'False', 'Unknown'], 'Whether it holds.'), 'True'),
+  type: text(
+    'The condition type, such as DisruptionTarget, which is set when a task is terminated by a disruption such as node-pressure eviction.',
+  ),
+  status: withDefault(
+    oneOf(['True', 'False', 'Unknown'], 'The status that the condition must have.'),
+    'True',
+  ),
 });
 
 const failureRuleShape = closedObject({
   action: oneOf(
     ['Count', 'FailIndex', 'FailJob', 'Ignore'],
-    'Count the failure as usual, fail the index or the whole job at once, or try again as if nothing was.',
+    'The action to take when the rule matches. Count: count the failure as usual. FailIndex: fail the index without retrying. FailJob: fail the whole job. Ignore: retry without counting the failure.',
   ),
   onExitCodes: optional(exitCodesShape),
   onPodConditions: optional(
-    list(conditionShape, 'Conditions of the task, one of which it has.', { maxItems: 20 }),
+    list(conditionShape, 'Matches a failed task that has at least one of these conditions.', {
+      maxItems: 20,
+    }),
   ),
 });
 
 const successRuleShape = closedObject({
-  succeededIndexes: optional(text('Indexes that count, as ranges such as 0-3,7. Default: all.')),
-  succeededCount: optional(count('How many of them have to succeed. Default: all.', { minimum: 1 })),
+  succeededIndexes: optional(
+    text('The indexes that count towards this rule, as ranges such as 0-3,7. Defaults to all indexes.'),
+  ),
+  succeededCount: optional(
+    count('The number of those indexes that must succeed. Defaults to all of them.', { minimum: 1 }),
+  ),
 });
 
 export const policyFields = {
   completionMode: optional(
     oneOf(
       ['Indexed', 'NonIndexed'],
-      'Indexed: each task has its index as JOB_COMPLETION_INDEX and in its host name, NAME-INDEX. NonIndexed, without completions: `parallelism` tasks share the work; none starts after the first success, and the job is complete when all have ended.',
+      'How completions are tracked. Indexed: each task gets its index in the JOB_COMPLETION_INDEX environment variable and in its hostname, NAME-INDEX. NonIndexed without completions: `parallelism` tasks share a work queue; no new task starts after the first success, and the job is complete when all tasks have exited.',
     ),
   ),
   backoffLimitPerIndex: optional(
-    count('How many failed attempts an index may have. The others go on when it has had more.'),
+    count(
+      'The number of failed attempts allowed for each index. An index that exceeds the limit is marked as failed, and the other indexes continue.',
+    ),
   ),
   maxFailedIndexes: optional(
-    count('How many indexes may fail before the others are ended. Needs backoffLimitPerIndex.'),
+    count(
+      'The number of indexes that may fail before the job fails and its remaining tasks are terminated. Requires backoffLimitPerIndex.',
+    ),
   ),
   podFailurePolicy: optional(
     closedObject(
-      { rules: list(failureRuleShape, 'The first that fits a failed task counts.', { maxItems: 20 }) },
-      { description: 'What the failure of a task means.' },
+      {
+        rules: list(
+          failureRuleShape,
+          'The rules, evaluated in order. The first rule that matches a failed task applies.',
+          { maxItems: 20 },
+        ),
+      },
+      { description: 'Specifies how to handle failed tasks, based on their exit codes and conditions.' },
     ),
   ),
   podReplacementPolicy: optional(
     oneOf(
       ['TerminatingOrFailed', 'Failed'],
-      'Whether a new attempt may start when the last one is told to end, or only when it has ended.',
+      'When a replacement task may start: as soon as the previous task is terminating (TerminatingOrFailed), or only after it has fully terminated (Failed).',
     ),
   ),
   successPolicy: optional(
     closedObject(
-      { rules: list(successRuleShape, 'One that holds is enough.', { minItems: 1, maxItems: 20 }) },
-      { description: 'When the job is complete although not every index has succeeded.' },
+      {
+        rules: list(
+          successRuleShape,
+          'The success rules. The job succeeds as soon as any one of them is met.',
+          { minItems: 1, maxItems: 20 },
+        ),
+      },
+      { description: 'Specifies when the job is complete even though not every index has succeeded.' },
     ),
   ),
 } satisfies Record<string, TSchema>;

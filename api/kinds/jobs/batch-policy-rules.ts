@@ -1,4 +1,7 @@
-/** What the policies of a batch must fulfil, in a Job of gantry.dev as in one of batch/v1. Of a spec whose shape is right. */
+/**
+ * Validation of the failure and success policies of a batch job, shared by the gantry.dev Job and the
+ * batch/v1 Job. Assumes that the spec has passed schema validation.
+ */
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
@@ -58,7 +61,7 @@ function ruleCauses(rule: FailureRule, path: string, spec: WithPolicies): Cause[
   if (action === 'FailIndex' && spec.backoffLimitPerIndex === undefined)
     causes.push({ field: `${path}.action`, message: 'requires the backoffLimitPerIndex to be set' });
   if ((onExitCodes === undefined) === (onPodConditions === undefined))
-    causes.push({ field: path, message: 'must have either onExitCodes or onPodConditions' });
+    causes.push({ field: path, message: 'must specify exactly one of onExitCodes and onPodConditions' });
   for (const [index, { type }] of (onPodConditions ?? []).entries()) {
     const message = qualifiedNameError(type);
     if (message) causes.push({ field: `${path}.onPodConditions[${index}].type`, message });
@@ -84,7 +87,10 @@ function exitCodeCauses(
       message: 'must not be 0 for the In operator',
     });
   if (values.some((value, index) => value <= (values[index - 1] ?? Number.NEGATIVE_INFINITY)))
-    causes.push({ field: `${path}.values`, message: 'must be ordered, and have each exit code once' });
+    causes.push({
+      field: `${path}.values`,
+      message: 'must be in ascending order and must not contain duplicates',
+    });
   return causes;
 }
 
@@ -97,7 +103,7 @@ function successPolicyCauses({ successPolicy, completions = 1 }: WithPolicies): 
     if (message) return [{ field: `${path}.succeededIndexes`, message }];
     const most = succeededIndexes ? sizeOfRanges(succeededIndexes) : completions;
     if ((succeededCount ?? 0) <= most) return [];
-    const tooMany = `must be less than or equal to ${most}, the number of indexes that count`;
+    const tooMany = `must be less than or equal to the number of indexes that the rule covers (${most})`;
     return [{ field: `${path}.succeededCount`, message: tooMany }];
   });
 }

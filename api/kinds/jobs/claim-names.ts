@@ -1,4 +1,7 @@
-/** What the claims of a job's tasks are called, and how the tasks refer to them. For clients that do not load its schema. */
+/**
+ * Names the PersistentVolumeClaims of a job's tasks and adds the volumes that refer to them. Clients can use
+ * this file without loading the Job schema.
+ */
 import type { Volume } from '../tasks/task-volumes.ts';
 import type { Identity } from './task-identity.ts';
 
@@ -7,8 +10,9 @@ export function claimNameOf(volume: string, task: string): string {
 }
 
 /**
- * The spec with the volumes of its claims, which stand for others of their names. `task`: whose claims; default: any, to
- * judge the spec by.
+ * Returns the spec with one volume for each volume claim template. These replace any volumes of the same
+ * name. `task` is the name of the task that owns the claims; the default is a placeholder for validating a
+ * template.
  */
 export function withClaims<T extends { volumes?: Volume[] }>(
   spec: T,

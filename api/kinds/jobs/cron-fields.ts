@@ -1,4 +1,7 @@
-/** What a CronJob of gantry.dev and one of batch/v1 have alike: when jobs start, and how many are kept. */
+/**
+ * Fields, validation and columns shared by the gantry.dev CronJob and the batch/v1 CronJob: the schedule and
+ * the job history limits.
+ */
 
 import { humanDuration } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -10,27 +13,29 @@ import { scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
 
 export const cronFields = {
   schedule: text(
-    'When to start a job: minute, hour, day of the month, month and day of the week (days of either kind count), or @hourly, @daily, @weekly, @monthly, @yearly, or @every 1h30m, counted from its creation.',
+    'The schedule in cron format: minute, hour, day of the month, month and day of the week. If both day fields are restricted, a day that matches either one counts. Also accepts @hourly, @daily, @weekly, @monthly, @yearly, and intervals such as @every 1h30m, counted from the creation of the CronJob.',
   ),
   timeZone: optional(
-    text('Time zone of the schedule, such as Europe/Berlin. Default: UTC.', { minLength: 1 }),
+    text('The IANA time zone of the schedule, such as Europe/Berlin. Defaults to UTC.', { minLength: 1 }),
   ),
-  suspend: optional(flag('If true, no job is started. Jobs that run are not stopped.')),
+  suspend: optional(
+    flag('If true, no new jobs are started. Jobs that are already running are not affected.'),
+  ),
   concurrencyPolicy: withDefault(
     oneOf(
       ['Allow', 'Forbid', 'Replace'],
-      'What happens when it is time and the last job still runs: Allow runs both, Forbid waits until it has ended, Replace ends it.',
+      'What to do when a run is due while the previous job is still running. Allow runs both jobs, Forbid delays the new job until the previous one finishes, and Replace terminates the previous job.',
     ),
     'Allow',
   ),
-  successfulJobsHistoryLimit: withDefault(count('How many jobs that are complete are kept.'), 3),
-  failedJobsHistoryLimit: withDefault(count('How many jobs that failed are kept.'), 1),
+  successfulJobsHistoryLimit: withDefault(count('The number of successfully completed jobs to retain.'), 3),
+  failedJobsHistoryLimit: withDefault(count('The number of failed jobs to retain.'), 1),
 };
 
 export const startingDeadline = (minimum: number) =>
   optional(
     count(
-      'A job that could not be started for so long is left out. Default: the last one is always made up for.',
+      'The number of seconds after its scheduled time within which a job must start. A run that misses this deadline is skipped. If unset, the most recent missed run is always started.',
       {
         minimum,
       },
@@ -38,11 +43,11 @@ export const startingDeadline = (minimum: number) =>
   );
 
 export const cronTimes = {
-  lastScheduleTime: optional(time('The time on the schedule that last made a job.')),
-  lastSuccessfulTime: optional(time('When a job was last complete.')),
+  lastScheduleTime: optional(time('The scheduled time of the most recent run that created a job.')),
+  lastSuccessfulTime: optional(time('The time at which a job last completed successfully.')),
 };
 
-/** Its jobs' names add `-<minutes>`. */
+/** Leaves space for the `-<minutes>` suffix in the names of the CronJob's jobs. */
 const maxNameLength = 52;
 
 export const cronNameError = (name: string): string | undefined => dnsLabelError(name, maxNameLength);
@@ -71,38 +76,46 @@ interface Scheduled extends KubeObject {
 
 interface Words {
   noTimeZone: string;
-  /** No job was started yet. */
+  /** The text to show if no job has been scheduled yet. */
   never?: string;
   suspended: (isSuspended: boolean) => boolean | string;
 }
 
-/** Each kind has its own words for what is not said. */
+/**
+ * Returns the table columns for a CronJob kind. The caller supplies the text for unset values, which differs
+ * between the two kinds.
+ */
 export function cronColumns<T extends Scheduled>({ noTimeZone, never, suspended }: Words): Column<T>[] {
   return [
     nameColumn,
-    { name: 'Schedule', type: 'string', description: 'When jobs start.', cell: ({ spec }) => spec.schedule },
+    {
+      name: 'Schedule',
+      type: 'string',
+      description: 'The schedule in cron format.',
+      cell: ({ spec }) => spec.schedule,
+    },
     {
       name: 'Timezone',
       type: 'string',
-      description: 'Time zone of the schedule.',
+      description: 'The time zone of the schedule.',
       cell: ({ spec }) => spec.timeZone ?? noTimeZone,
     },
     {
       name: 'Suspend',
       type: 'boolean',
-      description: 'Whether no job is started.',
+      description: 'Whether new runs are suspended.',
       cell: ({ spec }) => suspended(spec.suspend ?? false),
     },
     {
       name: 'Active',
       type: 'integer',
-      description: 'Jobs that run.',
+      description: 'The number of running jobs.',
       cell: ({ status }) => status.active?.length ?? 0,
     },
     {
       name: 'Last Schedule',
       type: 'string',
-      description: 'Since the last time that made a job.',
+      description: 'The time since a job was last scheduled.',
       cell: ({ status: { lastScheduleTime: last } }, nowMs) =>
         last === undefined ? never : humanDuration(nowMs - Date.parse(last)),
     },

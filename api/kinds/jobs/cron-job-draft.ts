@@ -1,9 +1,15 @@
-/** A job as a cron job makes it, but for its name. Apart from cron-job.ts, so that clients need not load its schema. */
+/**
+ * Builds the job for one run of a CronJob, without a name. Separate from cron-job.ts, so that clients need
+ * not load the CronJob schema.
+ */
 import { ownerReference, timestamp } from '../../meta/object-meta.ts';
 import type { CronJob } from './cron-job.ts';
 import { scheduledAtAnnotation } from './job-labels.ts';
 
-/** `forMs`: the time on the schedule, or at which somebody wanted one. It and its tasks say so. */
+/**
+ * Returns the job for one run. `forMs` is the scheduled time, or the time of a manual trigger. It is recorded
+ * in an annotation on the job and its tasks.
+ */
 export function cronJobDraft(cronJob: CronJob, forMs: number) {
   const { metadata, spec } = cronJob.spec.jobTemplate;
   const { namespace } = cronJob.metadata;

@@ -1,6 +1,6 @@
 /**
- * CronJob: a job that is started again and again, whenever its schedule says so. Its jobs are named
- * `<cronjob>-<minutes since 1970>`, so each time makes one job at most, whatever happens to the controller.
+ * CronJob runs a batch job on a repeating schedule. Its jobs are named `<cronjob>-<minutes since 1970>`, so
+ * each scheduled time creates at most one job, even if the controller restarts or retries.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -33,7 +33,7 @@ const jobTemplateShape = closedObject(
     metadata: templateMetadata('job'),
     spec: jobSpecShape,
   },
-  { description: 'The template of every job.' },
+  { description: 'The template for the job that is created on each run.' },
 );
 
 const cronJobSpecShape = closedObject(
@@ -43,36 +43,36 @@ const cronJobSpecShape = closedObject(
     notify: optional(notifyShape),
     jobTemplate: jobTemplateShape,
   },
-  { description: 'What to run, and when.' },
+  { description: 'The job to run, and its schedule.' },
 );
 
 const cronJobStatusShape = closedObject(
   {
     active: optional(
       list(
-        closedObject({ name: text('Name of the job.'), uid: text('Its uid.') }),
-        'Jobs that have not ended.',
+        closedObject({ name: text('The name of the job.'), uid: text('The UID of the job.') }),
+        'The jobs of this CronJob that have not finished.',
       ),
     ),
     ...cronTimes,
-    nextScheduleTime: optional(time('When the next job is due.')),
+    nextScheduleTime: optional(time('The time at which the next job is due.')),
     lastFailure: optional(
       closedObject(
         {
-          job: text('Name of the job.'),
-          time: time('When it failed.'),
-          reason: text('One CamelCase word for machines.'),
-          message: text('For people.'),
+          job: text('The name of the job.'),
+          time: time('The time at which the job failed.'),
+          reason: text('A machine-readable CamelCase reason for the failure.'),
+          message: text('A human-readable description of the failure.'),
         },
-        { description: 'The last job that failed, also when it is gone.' },
+        { description: 'The most recent job that failed. The record remains after the job is deleted.' },
       ),
     ),
     notifications: optional(notificationsShape),
   },
-  { description: 'What came of it, as last seen by the cron job controller.' },
+  { description: 'The most recently observed state of the CronJob. Set by the cron job controller.' },
 );
 
-const description = 'A batch job that is started whenever its schedule says so.';
+const description = 'Runs a batch job on a repeating schedule.';
 
 const cronJobShape = objectShape(
   names.CronJob,
@@ -93,7 +93,7 @@ export const cronJobKind = defineKind<CronJob>({
       name: 'Next Schedule',
       type: 'string',
       priority: 1,
-      description: 'When the next job is due.',
+      description: 'The time at which the next job is due.',
       cell: ({ status }) => status.nextScheduleTime,
     },
   ],
@@ -112,6 +112,6 @@ export const cronJobKind = defineKind<CronJob>({
 function jobCauses({ jobTemplate }: CronJob['spec']): Cause[] {
   const at = 'spec.jobTemplate';
   if (jobTemplate.spec.type !== 'Batch')
-    return [{ field: `${at}.spec.type`, message: 'must be Batch: a Service never ends' }];
+    return [{ field: `${at}.spec.type`, message: 'must be Batch, because other job types never finish' }];
   return validateJob(jobTemplate).map((cause) => ({ ...cause, field: `${at}.${cause.field}` }));
 }

@@ -1,7 +1,9 @@
 /**
- * When a cron job is due: five fields as Kubernetes reads them, `@daily` and the like, or `@every 90m`, in a time zone. A
- * time of day that a change of the clocks skips comes right after it, and one that it repeats comes once. What comes every
- * so many minutes or hours goes on as before.
+ * Computes when a CronJob is due. Accepts five-field cron expressions with Kubernetes semantics, macros such
+ * as `@daily`, and intervals such as `@every 90m`, in any time zone.
+ *
+ * At a daylight saving change, a fixed time of day that is skipped runs right after the change, and one that
+ * is repeated runs only once. Schedules that repeat every few minutes or hours keep their interval.
  */
 import { Cron } from 'croner';
 import { sumDurationMs } from '../../../lib/duration.ts';
@@ -9,23 +11,32 @@ import { Memo } from '../../../lib/memo.ts';
 
 export interface Schedule {
   schedule: string;
-  /** Of the IANA database; UTC when absent. */
+  /** An IANA time zone name. Defaults to UTC. */
   timeZone?: string;
-  /** From when `@every` counts, in milliseconds since the epoch; default: the epoch. */
+  /**
+   * The time from which `@every` intervals are counted, in milliseconds since the epoch. Defaults to the
+   * epoch.
+   */
   sinceMs?: number;
 }
 
 const fields = 'minute, hour, day of the month, month and day of the week';
 const parsed = new Memo<string, Cron>(1000);
 
-/** The first time after `afterMs`, in milliseconds since the epoch; undefined: there is none. Throws on what is no schedule. */
+/**
+ * Returns the first scheduled time after `afterMs`, in milliseconds since the epoch, or undefined if there is
+ * none. Throws if the schedule is invalid.
+ */
 export function nextTime(schedule: Schedule, afterMs: number): number | undefined {
   const everyMs = intervalOf(schedule);
   if (everyMs !== undefined) return lastTick(schedule, everyMs, afterMs) + everyMs;
   return cronOf(schedule).nextRun(new Date(afterMs))?.getTime();
 }
 
-/** The last time after `afterMs`, and not after `untilMs`. */
+/**
+ * Returns the latest scheduled time that is after `afterMs` and not after `untilMs`, or undefined if there is
+ * none.
+ */
 export function lastTime(
   schedule: Schedule,
   { afterMs, untilMs }: { afterMs: number; untilMs: number },
@@ -41,15 +52,17 @@ export function lastTime(
 
 export function scheduleProblem(schedule: string): string | undefined {
   if (intervalOf({ schedule }) !== undefined) return undefined;
-  if (/^(?:CRON_)?TZ=/.test(schedule)) return 'must not name a time zone: timeZone does';
+  if (/^(?:CRON_)?TZ=/.test(schedule)) return 'must not contain TZ or CRON_TZ; set spec.timeZone instead';
   if (schedule.startsWith('@') ? schedule.startsWith('@every') : schedule.trim().split(/\s+/).length !== 5)
-    return `wants five fields (${fields}), or @hourly, @daily, @weekly, @monthly, @yearly or @every 1h30m`;
+    return `must have five fields (${fields}), or be one of @hourly, @daily, @weekly, @monthly, @yearly or an interval such as @every 1h30m`;
   try {
     cronOf({ schedule });
   } catch (error) {
     return (error as Error).message.replace('CronPattern: ', '');
   }
-  return nextTime({ schedule }, Date.UTC(2000, 0)) === undefined ? 'never comes' : undefined;
+  return nextTime({ schedule }, Date.UTC(2000, 0)) === undefined
+    ? 'does not match any date, so the job would never run'
+    : undefined;
 }
 
 export function timeZoneProblem(timeZone: string): string | undefined {
@@ -57,25 +70,31 @@ export function timeZoneProblem(timeZone: string): string | undefined {
     new Intl.DateTimeFormat('en', { timeZone });
     return undefined;
   } catch {
-    return 'is no time zone of the IANA database, such as Europe/Berlin';
+    return 'is not a valid IANA time zone name, such as Europe/Berlin';
   }
 }
 
-/** Of `@every`, a minute at least: jobs are named after theirs. */
+/**
+ * Returns the interval of an `@every` schedule in milliseconds, or undefined for other schedules. The minimum
+ * is one minute, because jobs are named after their scheduled minute.
+ */
 function intervalOf({ schedule }: Schedule): number | undefined {
   const [, written] = /^@every\s+((?:\d+(?:\.\d*)?(?:ms|[hms]))+)$/.exec(schedule) ?? [];
   if (written === undefined) return undefined;
   return Math.max(60_000, Math.round(sumDurationMs(written) / 1000) * 1000);
 }
 
-/** The last moment up to `untilMs` that is a whole number of intervals after the beginning. */
+/** Returns the latest time, not after `untilMs`, that is a whole number of intervals after `sinceMs`. */
 function lastTick({ sinceMs = 0 }: Schedule, everyMs: number, untilMs: number): number {
   return sinceMs + Math.floor((untilMs - sinceMs) / everyMs) * everyMs;
 }
 
 const lastOfField = [59, 23, 31, 12, 6];
 
-/** `5/15` is every 15th from 5 on. */
+/**
+ * Expands a step with only a start value into an explicit range. For example, `5/15` in the minute field
+ * becomes `5-59/15`.
+ */
 function withWholeRanges(schedule: string): string {
   const written = schedule.trim().split(/\s+/);
   return written

@@ -1,8 +1,9 @@
 /**
- * Sets of indexes as short text, `0-3,7`: how a batch job's status remembers which indexes succeeded,
- * even when their tasks are gone (Kubernetes' `completedIndexes`).
+ * Formats and parses sets of indexes as compact ranges such as `0-3,7`. A batch job's status uses this format
+ * to record which indexes succeeded, even after their tasks are deleted (like `completedIndexes` in
+ * Kubernetes).
  *
- * Invariant: `parseRanges(formatRanges(set))` is the set; text that is no ranges gives what could be read.
+ * Invariant: `parseRanges(formatRanges(set))` equals the set. Parsing skips malformed ranges.
  */
 
 interface Range {
@@ -20,7 +21,10 @@ export function formatRanges(indexes: ReadonlySet<number>): string {
   return ranges.map(({ from, to }) => (from === to ? `${from}` : `${from}-${to}`)).join(',');
 }
 
-/** Indexes at or above `below` are left out, so that hostile text costs nothing. */
+/**
+ * Parses ranges into a set. Indexes at or above `below` are skipped, so that a huge range in untrusted input
+ * cannot exhaust CPU or memory.
+ */
 export function parseRanges(text: string, below: number): Set<number> {
   const indexes = new Set<number>();
   for (const range of text.split(',')) {
@@ -30,20 +34,21 @@ export function parseRanges(text: string, below: number): Set<number> {
   return indexes;
 }
 
-/** What is wrong with text that is to be ranges, in order, of indexes below `below`. */
+/** Returns why `text` is not an ascending list of index ranges below `below`, or undefined if it is valid. */
 export function rangesProblem(text: string, below: number): string | undefined {
   let next = 0;
   for (const written of text.split(',')) {
     const range = rangeOf(written);
-    if (!range) return `${JSON.stringify(written)} is neither an index nor a range such as 0-3`;
-    if (range.from < next || range.to < range.from) return 'must be in order, with each index once';
-    if (range.to >= below) return `has index ${range.to}, and the last one is ${below - 1}`;
+    if (!range) return `${JSON.stringify(written)} is not a valid index or range, such as 0-3`;
+    if (range.from < next || range.to < range.from)
+      return 'must list indexes in ascending order, without overlaps or duplicates';
+    if (range.to >= below) return `index ${range.to} is out of range; the highest index is ${below - 1}`;
     next = range.to + 1;
   }
   return undefined;
 }
 
-/** Of text that has no problem. */
+/** Returns the number of indexes in a list of ranges that has already been validated. */
 export function sizeOfRanges(text: string): number {
   return text.split(',').reduce((sum, written) => {
     const { from, to } = rangeOf(written) ?? { from: 0, to: -1 };

@@ -1,36 +1,56 @@
-/** Labels and annotations the job controller puts on every task. Apart from job.ts, so that clients need not load its schema. */
+/**
+ * Well-known labels and annotations of jobs and their tasks. Separate from job.ts, so that clients need not
+ * load the Job schema.
+ */
 export const jobNameLabel = 'gantry.dev/job';
-/** A job's name is the value of that label. */
+/**
+ * The name of a job is used as the value of the `gantry.dev/job` label, so it has the length limit of a label
+ * value.
+ */
 export const maxJobNameLength = 63;
 export const taskIndexLabel = 'gantry.dev/index';
 export const templateHashLabel = 'gantry.dev/template-hash';
 
-/** Annotation of a task that was made during an update, of the version before. */
+/**
+ * Annotation on a task that was created from the previous template while a rolling update was in progress.
+ */
 export const keptVersionAnnotation = 'gantry.dev/kept-version';
 
-/** Annotation of a task: how many attempts of its index failed before it. */
+/** Annotation on a task: the number of earlier attempts of its index that failed. */
 export const indexFailureCountAnnotation = 'gantry.dev/index-failure-count';
 
-/** Annotation of a job: the hash of the template that its update is to go on with, after the canaries. */
+/**
+ * Annotation on a job: the hash of the template that was promoted, which lets its rollout continue beyond the
+ * canary tasks.
+ */
 export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 
-/** Annotation of a job that follows its settings: the last states that it took up, in words of task-settings.ts. */
+/**
+ * Annotation on a job with `spec.update.follow: settings`: the versions of its ConfigMaps and Secrets that it
+ * last rolled out, in the format of task-settings.ts.
+ */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 
-/** Annotation of a cron job's jobs and their tasks: the time on the schedule that they are for. */
+/** Annotation on the jobs of a CronJob and on their tasks: the scheduled time of the run. */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 
-/** Label of the tasks in a queue: its name. Of a namespace: the queue of its jobs, Pods and Reservations. */
+/**
+ * On a task, the name of the queue that it belongs to. On a namespace, the default queue for its jobs, Pods
+ * and Reservations.
+ */
 export const queueLabel = 'gantry.dev/queue';
 
-/** Label that users give tasks: the reservation in their namespace whose room they may use. */
+/**
+ * Label that users set on a task: the name of a Reservation in the same namespace whose capacity the task may
+ * use.
+ */
 export const reservationLabel = 'gantry.dev/reservation';
 
-/** Label of a workflow's jobs: its name. */
+/** Label on the jobs of a Workflow: the name of the Workflow. */
 export const workflowLabel = 'gantry.dev/workflow';
 
-/** Label of the tasks of a framework: its name. */
+/** Label on the tasks of a Mesos framework: the name of the Framework. */
 export const frameworkLabel = 'gantry.dev/framework';
 
-/** On whose behalf a framework that names no role is offered room. */
+/** The default Mesos role, under which a framework that specifies no role receives offers. */
 export const everybodysRole = '*';

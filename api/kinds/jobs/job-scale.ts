@@ -1,6 +1,7 @@
 /**
- * `spec.scale` of a service: how many tasks it has, by what they use. The number is in `status.scale.replicas`, never in
- * `spec.replicas`: what users write and what is decided have a field each, so that neither undoes the other.
+ * Schema and validation for `spec.scale`, the built-in horizontal autoscaling of a Service job. The
+ * autoscaler writes its decision to `status.scale.replicas`, never to `spec.replicas`, so that users and the
+ * autoscaler cannot overwrite each other's values.
  */
 import type { Static } from 'typebox';
 import { durationError, durationMs } from '../../../lib/duration.ts';
@@ -24,9 +25,12 @@ import { scaledShares } from './job-state.ts';
 
 const share = (resource: string) =>
   optional(
-    text(`How much ${resource} its tasks are to use on average, as a share of their requests: 60%.`, {
-      pattern: sharePattern,
-    }),
+    text(
+      `The target average ${resource} utilization of the tasks, as a percentage of their requests, such as 60%.`,
+      {
+        pattern: sharePattern,
+      },
+    ),
   );
 
 export const usualMetricsPath = '/metrics';
@@ -37,17 +41,17 @@ export const scaleShape = closedObject(
   {
     min: withDefault(
       count(
-        'Fewest tasks. With 0 there are none while nobody connects to its service; the first connection waits for a task.',
+        'The minimum number of tasks. With 0, the job scales to zero while its Service receives no traffic, and the next connection is held until a task is ready.',
         { maximum: 100_000 },
       ),
       1,
     ),
-    max: count('Most tasks.', { minimum: 1, maximum: 100_000 }),
+    max: count('The maximum number of tasks.', { minimum: 1, maximum: 100_000 }),
     cpu: share('CPU'),
     memory: share('memory'),
     perReplica: optional(
       quantities(
-        'Metrics that its tasks tell themselves, and how much of each one task is for. `requests_per_second` is the rate of the counter `requests_total`.',
+        'Custom metrics that the tasks export, each with the target value per task. `requests_per_second` is computed as the rate of the counter `requests_total`.',
       ),
     ),
     metrics: optional(
@@ -55,43 +59,48 @@ export const scaleShape = closedObject(
         {
           port: optional(portReference),
           path: withDefault(
-            text('Path of an answer in the text format of Prometheus.', { pattern: '^/', maxLength: 1024 }),
+            text('The HTTP path that serves metrics in the Prometheus text format.', {
+              pattern: '^/',
+              maxLength: 1024,
+            }),
             usualMetricsPath,
           ),
         },
-        { description: 'Where tasks tell their own metrics, over HTTP.' },
+        { description: 'The HTTP endpoint on each task from which the perReplica metrics are scraped.' },
       ),
     ),
     idleAfter: withDefault(
-      text('With `min: 0`: how long nobody has connected before the last task ends.'),
+      text('With `min: 0`, how long the job must receive no traffic before it scales to zero, such as 5m.'),
       usualIdleAfter,
     ),
     behavior: optional(behaviorShape),
   },
   {
     description:
-      'Service: how many tasks it has, by what they use; replicas is then the number it begins with. Without a metric: cpu 80%.',
+      'Horizontal autoscaling for a Service job. If set, replicas is only the initial number of tasks. If no metric is specified, the target is 80% CPU utilization.',
   },
 );
 
 export const scaleStatusShape = closedObject(
   {
-    replicas: count('Tasks it is to have now.'),
-    reason: optional(text('Why it has this size.')),
-    lastScaleTime: optional(time('When this number last changed.')),
-    lastDemandTime: optional(time('With `min: 0`: when the last connections to its services were heard of.')),
+    replicas: count('The desired number of tasks, as computed by the autoscaler.'),
+    reason: optional(text('A human-readable explanation of the desired number of tasks.')),
+    lastScaleTime: optional(time('The time at which the desired number of tasks last changed.')),
+    lastDemandTime: optional(
+      time("With `min: 0`, the time at which traffic to the job's Services was last reported."),
+    ),
     metrics: optional(
       list(
         closedObject({
-          name: text('Name of the metric.'),
-          current: optional(text('What it was; absent when nobody could say.')),
-          target: text('What it should be.'),
+          name: text('The name of the metric.'),
+          current: optional(text('The last observed value. Unset if the metric could not be read.')),
+          target: text('The target value.'),
         }),
-        'What its tasks use.',
+        'The current and target value of each metric.',
       ),
     ),
   },
-  { description: 'With `spec.scale`: what has been decided.' },
+  { description: 'The state of horizontal autoscaling. Set only for jobs with `spec.scale`.' },
 );
 
 export type JobScale = Static<typeof scaleShape>;
@@ -99,13 +108,13 @@ export type JobScaleStatus = Static<typeof scaleStatusShape>;
 
 const metricName = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
 
-/** `path`: where the scale stands in its object. */
+/** Validates the horizontal autoscaling settings. `path` is the field path of `scale` in its object. */
 export function scaleCauses(scale: JobScale | undefined, path: string): Cause[] {
   if (!scale) return [];
   const { min, max, perReplica = {}, idleAfter, behavior } = scale;
   const idleMs = durationMs(idleAfter);
   return [
-    ...(min > max ? [{ field: `${path}.min`, message: `must not exceed max, which is ${max}` }] : []),
+    ...(min > max ? [{ field: `${path}.min`, message: `must be less than or equal to max (${max})` }] : []),
     ...causeIf(
       `${path}.idleAfter`,
       idleMs === undefined
@@ -115,14 +124,16 @@ export function scaleCauses(scale: JobScale | undefined, path: string): Cause[] 
     ...Object.entries(perReplica).flatMap(([name, amount]): Cause[] => {
       const field = `${path}.perReplica[${name}]`;
       if (!metricName.test(name))
-        return [{ field, message: 'must have the name of a metric, such as requests_per_second' }];
+        return [
+          { field, message: 'the key must be a valid Prometheus metric name, such as requests_per_second' },
+        ];
       return parseQuantity(amount).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
     }),
     ...behaviorCauses(behavior, `${path}.behavior`),
   ];
 }
 
-/** Metrics that its tasks will never have: the job would keep its size. */
+/** Warns about metrics that can never be collected from the tasks, which would keep the job from scaling. */
 export function scaleWarnings(scale: JobScale | undefined, spec: TemplateSpec, path: string): string[] {
   if (!scale) return [];
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
@@ -132,7 +143,7 @@ export function scaleWarnings(scale: JobScale | undefined, spec: TemplateSpec, p
       .filter(({ resources }) => resources.requests?.[resource] === undefined)
       .map(
         ({ name }) =>
-          `${path}.${resource}: is ${share} of what tasks request, and container ${name} requests no ${resource}: the job cannot scale by it without a request in the template or from a LimitRange`,
+          `${path}.${resource}: the target ${share} is a percentage of the request, but container "${name}" has no ${resource} request; the job cannot scale on this metric until the template or a LimitRange sets one`,
       ),
   );
   const problem = metricsPortProblem(scale, containers);
@@ -149,6 +160,6 @@ function metricsPortProblem(
   if (port === undefined)
     return ports.length > 0
       ? undefined
-      : 'no container has a port: say where tasks tell the metrics of perReplica';
-  return ports.some(({ name }) => name === port) ? undefined : `no container has a port named ${port}`;
+      : 'no container declares a port; specify the port that serves the perReplica metrics';
+  return ports.some(({ name }) => name === port) ? undefined : `no container has a port named "${port}"`;
 }

@@ -1,4 +1,7 @@
-/** Plain facts of a job, for clients that do not load its schema. */
+/**
+ * Helpers that derive counts and states from a job. Separate from job.ts, so that clients need not load the
+ * Job schema.
+ */
 
 import { resolveCount } from '../../../lib/percent.ts';
 import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
@@ -18,7 +21,9 @@ interface BudgetSpec extends WantedCounts {
   disruption?: { maxUnavailable: number | string };
 }
 
-/** Of the job: whether its size follows what its tasks use, and what keeps it from doing so. */
+/**
+ * The job conditions that report whether horizontal autoscaling is active, and whether something limits it.
+ */
 export const scalingConditions = ['ScalingActive', 'ScalingLimited'];
 
 interface ScalingMetrics {
@@ -28,10 +33,13 @@ interface ScalingMetrics {
   perReplica?: object;
 }
 
-/** Where a job names no metric. */
+/** The CPU utilization target for an autoscaled job that specifies no metric. */
 const usualCpu = '80%';
 
-/** The shares of their requests that tasks are to use, by resource. A job of one task at most needs none. */
+/**
+ * Returns the utilization target for each resource, as a percentage of requests. The default CPU target is
+ * not applied to a job with at most one task, which does not need it.
+ */
 export function scaledShares({ cpu, memory, perReplica = {}, max }: ScalingMetrics): Record<string, string> {
   const named = { ...(cpu === undefined ? {} : { cpu }), ...(memory === undefined ? {} : { memory }) };
   const isSilent = Object.keys({ ...named, ...perReplica }).length === 0;
@@ -43,18 +51,24 @@ interface DecidedCounts {
   scale?: { replicas: number };
 }
 
-/** How many tasks the job wants to exist when all goes well. */
+/**
+ * Returns the job's desired number of tasks: replicas for a Service, eligible nodes for PerNode, and
+ * completions for Batch.
+ */
 export function wantedTasks({ spec, status }: { spec: WantedCounts; status?: DecidedCounts }): number {
   if (spec.type === 'PerNode') return status?.nodes ?? 0;
   if (spec.type === 'Service') {
     const { replicas = 1, scale } = spec;
-    // Its limits hold from the moment they are written.
+    // Clamp here, so that a change of min or max takes effect without waiting for the autoscaler.
     return scale ? Math.min(scale.max, Math.max(scale.min, status?.scale?.replicas ?? replicas)) : replicas;
   }
   return spec.completions ?? (isWorkQueue(spec) ? spec.parallelism : undefined) ?? 1;
 }
 
-/** Whether the tasks of a batch share their work: the first that succeeds says that there is none left. */
+/**
+ * Returns whether a batch job follows the work queue pattern, in which the first task to succeed signals that
+ * no work is left.
+ */
 export function isWorkQueue({
   completionMode,
   completions,
@@ -62,17 +76,23 @@ export function isWorkQueue({
   return completionMode === 'NonIndexed' && completions === undefined;
 }
 
-/** Failed attempts a batch may have where it does not say. */
+/**
+ * Returns the default `backoffLimit` of a batch job. It is effectively unlimited if `backoffLimitPerIndex` is
+ * set.
+ */
 export function usualBackoffLimit({ backoffLimitPerIndex }: { backoffLimitPerIndex?: number }): number {
   return backoffLimitPerIndex === undefined ? 6 : 2 ** 31 - 1;
 }
 
-/** Its indexes are this one and the next, as many as it wants tasks. */
+/** Returns the lowest task index of the job. The other indexes follow consecutively. */
 export function firstIndex({ spec }: { spec: { identity?: { firstIndex: number } } }): number {
   return spec.identity?.firstIndex ?? 0;
 }
 
-/** `2/3`: ready tasks of a service, or succeeded indexes of a batch, out of all. */
+/**
+ * Returns the READY column, such as `2/3`: ready tasks (or succeeded indexes, for a batch job) out of the
+ * desired number.
+ */
 export function readiness(job: {
   spec: WantedCounts;
   status: DecidedCounts & { readyReplicas?: number; succeeded?: number };
@@ -81,12 +101,15 @@ export function readiness(job: {
   return `${job.spec.type === 'Batch' ? succeeded : readyReplicas}/${wantedTasks(job)}`;
 }
 
-/** Complete or Failed: nothing of it will run again. */
+/** Returns whether the job is Complete or Failed. A finished job starts no more tasks. */
 export function isFinished({ status }: { status: { conditions?: Condition[] } }): boolean {
   return isConditionTrue(status.conditions, 'Complete') || isConditionTrue(status.conditions, 'Failed');
 }
 
-/** When what still runs of the job is ended, in milliseconds since the epoch; undefined: never, or it has not started. */
+/**
+ * Returns the time at which the job exceeds `activeDeadlineSeconds`, in milliseconds since the epoch. Returns
+ * undefined if the job has no deadline or has not started.
+ */
 export function deadlineOf({
   spec: { activeDeadlineSeconds },
   status: { startTime },
@@ -100,7 +123,10 @@ export function deadlineOf({
 
 const defaultProgressSeconds = 600;
 
-/** How long a step of an update may take. A new task that is ready makes no further step before it has been so for long enough. */
+/**
+ * Returns how many seconds one step of a rollout may take. Includes `minReadySeconds`, because the rollout
+ * cannot advance until a new task has been ready for that long.
+ */
 export function progressSeconds({
   spec: {
     update: { minReadySeconds, progressDeadlineSeconds = defaultProgressSeconds },
@@ -116,17 +142,17 @@ interface WithProgress {
   status: DecidedCounts & { succeeded?: number; admission?: { tasks: number } };
 }
 
-/** How many tasks its queue lets it have at once. Without a queue: any number. */
+/** Returns how many concurrent tasks the job's queue has admitted, or infinity if the job has no queue. */
 export function admittedTasks({ spec, status }: WithProgress): number {
   return spec.queue === undefined ? Number.POSITIVE_INFINITY : (status.admission?.tasks ?? 0);
 }
 
-/** How many of its tasks should run at the same time, now. */
+/** Returns how many of the job's tasks should be running now, limited by what its queue has admitted. */
 export function wantedAtOnce(job: WithProgress): number {
   return Math.min(neededAtOnce(job), admittedTasks(job));
 }
 
-/** The same, if it was not for its queue. */
+/** Returns how many of the job's tasks should be running now, ignoring the limits of its queue. */
 export function neededAtOnce(job: WithProgress): number {
   const { parallelism, suspend, type } = job.spec;
   if (suspend) return 0;
@@ -134,7 +160,10 @@ export function neededAtOnce(job: WithProgress): number {
   return Math.min(left, parallelism ?? left);
 }
 
-/** How many of its tasks may be taken away by choice, and how many it wants at once; undefined: it sets no limit. */
+/**
+ * Returns the job's desired number of running tasks, and how many of them voluntary disruptions may take
+ * down. Returns undefined if the job has no disruption budget or is suspended.
+ */
 export function disruptionBudget(job: WithProgress): { wanted: number; maxUnavailable: number } | undefined {
   const { disruption, suspend } = job.spec;
   if (!disruption || suspend) return undefined;

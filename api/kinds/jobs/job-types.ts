@@ -1,4 +1,4 @@
-/** What the fields of a job mean in each of its types. */
+/** Validates which fields and restart policies are allowed for each job type. */
 import type { Cause } from '../../meta/api-error.ts';
 import { policyFields } from './batch-policies.ts';
 
@@ -26,16 +26,16 @@ const meaningless: Readonly<Record<JobType, readonly string[]>> = {
 
 export function typeCauses({ spec }: { spec: Typed }): Cause[] {
   const { type } = spec;
-  const why = type === 'PerNode' ? ': it has one task on every node that fits' : '';
+  const why = type === 'PerNode' ? ', which runs one task on every eligible node' : '';
   const causes: Cause[] = meaningless[type]
     .filter((field) => spec[field as keyof Typed] !== undefined)
-    .map((field) => ({ field: `spec.${field}`, message: `has no meaning in a ${type} job${why}` }));
+    .map((field) => ({ field: `spec.${field}`, message: `may not be set in a ${type} job${why}` }));
   const ends = type === 'Batch';
   if (ends === (spec.template.spec.restartPolicy === 'Always')) {
     causes.push({
       field: 'spec.template.spec.restartPolicy',
       message: ends
-        ? 'must be Never or OnFailure in a Batch job: its tasks end'
+        ? 'must be Never or OnFailure in a Batch job, because its tasks run to completion'
         : `must be Always in a ${type} job`,
       reason: 'FieldValueNotSupported',
     });

@@ -1,4 +1,4 @@
-/** The template of a job's tasks, and how they are replaced when it changes. */
+/** Schemas and validation for a job's task template and its rolling update strategy (`spec.update`). */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -19,66 +19,78 @@ export const templateShape = closedObject(
     metadata: templateMetadata('task'),
     spec: templateSpecShape,
   },
-  { description: 'The template of every task of the job.' },
+  { description: "The template from which the job's tasks are created." },
 );
 
 const keepShape = closedObject(
   {
-    below: count('The first index that gets the template of the job.'),
+    below: count(
+      'Indexes below this value use keep.template. This index and all higher ones use spec.template.',
+    ),
     template: templateShape,
   },
-  { description: 'Indexes below one have another template than the rest: an update leaves them out.' },
+  {
+    description:
+      'Excludes the lowest indexes from updates by giving them a separate template, like the partition of a StatefulSet.',
+  },
 );
 
 export const updateShape = closedObject(
   {
     maxUnavailable: withDefault(
       intOrPercent(
-        'How many tasks may be unavailable during an update: a number, or a percentage (rounded down).',
+        'The maximum number or percentage (rounded down) of tasks that may be unavailable during an update.',
       ),
       1,
     ),
     maxSurge: withDefault(
       intOrPercent(
-        'How many additional tasks may run during an update: a number, or a percentage (rounded up).',
+        'The maximum number or percentage (rounded up) of extra tasks that may run during an update.',
       ),
       0,
     ),
     canary: optional(
       count(
-        'Indexes an update changes at first; the others wait until it is promoted (gantry rollout promote).',
+        'The number of indexes to update first, as canaries. The other indexes wait until the rollout is promoted with `gantry rollout promote`.',
       ),
     ),
     canaryTraffic: optional(
       text(
-        'Share of the requests through Ingresses that tasks of these indexes get until then, all together, such as 5%. Default: as much as any other task.',
+        'The percentage of Ingress requests, such as 5%, that all canary tasks together receive until the rollout is promoted. If unset, a canary receives as much traffic as any other task.',
         { pattern: '^(100|[0-9]{1,2})%$' },
       ),
     ),
-    minReadySeconds: withDefault(count('Seconds a new task must be ready before it counts as available.'), 0),
+    minReadySeconds: withDefault(
+      count('The number of seconds for which a new task must be ready before it counts as available.'),
+      0,
+    ),
     progressDeadlineSeconds: optional(
       count(
-        'Seconds without a step forward after which the job no longer counts as progressing. Default 600.',
+        'The number of seconds that a rollout may go without progress before it is reported as stuck. Defaults to 600.',
         {
           minimum: 1,
         },
       ),
     ),
     autoRevert: optional(
-      flag('If true, an update that makes no step forward goes back to the template that last worked.'),
+      flag(
+        'If true, a rollout that exceeds its progress deadline is automatically rolled back to the last working template.',
+      ),
     ),
     onDelete: optional(
-      flag('If true, a task gets a changed template only when it is replaced for another reason.'),
+      flag(
+        'If true, a template change does not replace running tasks. A task gets the new template only when it is deleted or replaced for another reason.',
+      ),
     ),
     follow: optional(
       oneOf(
         ['settings'],
-        'settings: a change of a ConfigMap or Secret that the template refers to is rolled out like one of the template.',
+        'If set to `settings`, a change to a ConfigMap or Secret that the template references triggers a rolling update, just like a change to the template.',
       ),
     ),
     keep: optional(keepShape),
   },
-  { description: 'How tasks are replaced when the template changes.' },
+  { description: 'The rolling update strategy: how tasks are replaced when the template changes.' },
 );
 
 interface WithTemplates {
@@ -86,7 +98,7 @@ interface WithTemplates {
   update: Static<typeof updateShape>;
 }
 
-/** Every template of a job, and where it stands. */
+/** Returns each task template of a job together with its field path. */
 export function templatesOf({ template, update: { keep } }: WithTemplates) {
   const own = { template, path: 'spec.template' };
   return keep ? [own, { template: keep.template, path: 'spec.update.keep.template' }] : [own];
@@ -103,24 +115,26 @@ export function updateCauses({ type, update, runPolicy }: Updated): Cause[] {
   if (isZero(update.maxUnavailable) && isZero(update.maxSurge)) {
     causes.push({
       field: 'spec.update',
-      message: 'maxUnavailable and maxSurge must not both be 0: no update could ever proceed',
+      message: 'maxUnavailable and maxSurge must not both be 0, because an update could never make progress',
     });
   }
   if (update.canaryTraffic !== undefined && !update.canary)
     causes.push({
       field: 'spec.update.canaryTraffic',
-      message: 'needs spec.update.canary: how many tasks get this share of the requests',
+      message:
+        'requires spec.update.canary, the number of canary tasks that receive this share of the requests',
     });
   if (update.follow && type === 'Batch')
     causes.push({
       field: 'spec.update.follow',
       message:
-        'a batch job is not updated while it runs: only jobs of type Service and PerNode follow their settings',
+        'may be set only in Service and PerNode jobs, because a Batch job is not updated while it runs',
     });
   if (runPolicy === 'AtMostOnce' && !isZero(update.maxSurge)) {
     causes.push({
       field: 'spec.update.maxSurge',
-      message: 'must be 0 with runPolicy AtMostOnce: an index never has two running tasks',
+      message:
+        'must be 0 when runPolicy is AtMostOnce, which never allows two running tasks with the same index',
     });
   }
   return causes;

@@ -1,9 +1,10 @@
 /**
- * Job: a set of identical tasks, as in Borg; one kind for services and batch. Tasks are named `<job>-<index>-<attempt>`.
+ * Job is a set of identical tasks, as in Borg. One kind covers both services and batch work. Tasks are named
+ * `<job>-<index>-<attempt>`.
  *
- *   Service: keep `replicas` tasks running; never ends.
- *   PerNode: keep one task on every node that fits, also on nodes that come later.
- *   Batch:   run indexes 0 … completions-1 to success; ends as Complete or Failed.
+ * - Service keeps `replicas` tasks running indefinitely.
+ * - PerNode keeps one task on every eligible node, including nodes that join later.
+ * - Batch runs indexes 0 to completions-1 until they succeed, and finishes as Complete or Failed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -58,7 +59,7 @@ const disruptionShape = closedObject(
   {
     maxUnavailable: withDefault(
       intOrPercent(
-        'How many tasks may be evicted at a time, for example by a drain: a number, or a percentage (rounded down).',
+        'The maximum number or percentage (rounded down) of tasks that may be unavailable because of evictions, for example during a node drain.',
       ),
       1,
     ),
@@ -72,12 +73,12 @@ const disconnectShape = closedObject(
   {
     lostAfterSeconds: withDefault(
       count(
-        'Seconds to wait for a task on an unreachable node before it is replaced. A toleration of node.kubernetes.io/unreachable with tolerationSeconds goes before.',
+        'The number of seconds to wait before replacing a task on an unreachable node. A toleration for node.kubernetes.io/unreachable with tolerationSeconds takes precedence.',
       ),
       60,
     ),
   },
-  { description: 'What happens to tasks on an unreachable node.' },
+  { description: 'Controls when tasks on an unreachable node are replaced.' },
 );
 
 export const jobSpecShape = closedObject(
@@ -85,34 +86,51 @@ export const jobSpecShape = closedObject(
     type: alwaysGiven(
       oneOf(
         ['Service', 'PerNode', 'Batch'],
-        'Service keeps `replicas` tasks running, PerNode one on every node that fits its nodeSelector, affinity and tolerations. Batch runs `completions` tasks to success. Default: Batch; with `scale`, Service.',
+        'The type of the job. Service keeps `replicas` tasks running. PerNode runs one task on every node that matches the nodeSelector, affinity and tolerations. Batch runs tasks until `completions` of them succeed. Defaults to Batch, or to Service if `scale` is set.',
       ),
     ),
     replicas: optional(
-      count('Service: how many tasks to keep running; with scale, how many to begin with. Default 1.', {
-        maximum: 100_000,
-      }),
+      count(
+        'For a Service job, the number of tasks to keep running. If scale is set, this is only the initial number. Defaults to 1.',
+        {
+          maximum: 100_000,
+        },
+      ),
     ),
     scale: optional(scaleShape),
-    completions: optional(count('Batch: how many indexes must succeed. Default 1.', { maximum: 100_000 })),
+    completions: optional(
+      count('For a Batch job, the number of indexes that must succeed. Defaults to 1.', { maximum: 100_000 }),
+    ),
     parallelism: optional(
-      count('Batch: how many tasks may run at once. Default: all of them.', { maximum: 100_000 }),
+      count(
+        'For a Batch job, the maximum number of tasks that run concurrently. If unset, all tasks may run at once.',
+        { maximum: 100_000 },
+      ),
     ),
     backoffLimit: optional(
       count(
-        'Batch: how many failed attempts, over all indexes, before the job fails. Default 6. Tasks that were preempted, evicted or lost with their node do not count.',
+        'For a Batch job, the number of failed attempts, across all indexes, that are allowed before the job fails. Tasks that were preempted, evicted or lost with their node do not count. Defaults to 6.',
       ),
     ),
     activeDeadlineSeconds: optional(
-      count('Batch: seconds the job may run before it is stopped and fails.', { minimum: 1 }),
+      count(
+        'For a Batch job, the number of seconds that the job may run before its tasks are terminated and it is marked as failed.',
+        { minimum: 1 },
+      ),
     ),
-    ttlSecondsAfterFinished: optional(count('Batch: seconds after which a finished job is deleted.')),
+    ttlSecondsAfterFinished: optional(
+      count(
+        'For a Batch job, the number of seconds after it finishes at which the job is automatically deleted.',
+      ),
+    ),
     ...policyFields,
     suspend: optional(flag('If true, running tasks are stopped and no new ones are started.')),
-    priorityClassName: optional(text('PriorityClass of its tasks, unless the template names another.')),
+    priorityClassName: optional(
+      text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
+    ),
     queue: optional(
       text(
-        'Queue that lets its tasks in. Default: that of the namespace, or none. Can be changed while the job is suspended.',
+        "The name of the Queue that admits the job's tasks. Defaults to the queue of the namespace, if it has one. Can be changed only while the job is suspended.",
         { minLength: 1 },
       ),
     ),
@@ -126,19 +144,23 @@ export const jobSpecShape = closedObject(
     notify: optional(notifyShape),
     template: templateShape,
   },
-  { description: 'The desired state.' },
+  { description: 'The desired state of the job.' },
 );
 
 const admissionShape = closedObject(
   {
-    tasks: count('Tasks it may have at once. Set by the queue controller.'),
+    tasks: count('The number of tasks that the job may run concurrently. Set by the queue controller.'),
     held: count(
-      'Tasks that it may have or that have not ended: what its queue counts. Raised by the queue controller, lowered by the job controller.',
+      'The number of tasks that count against the queue: admitted tasks, and tasks that have not terminated yet. The queue controller increases it, and the job controller decreases it.',
     ),
-    reserved: optional(count('Tasks it gets beside them once others have ended.')),
-    requests: quantities('What each of them may request.'),
+    reserved: optional(
+      count(
+        'The number of additional tasks that will be admitted as soon as other tasks in the queues have terminated.',
+      ),
+    ),
+    requests: quantities('The resources that each admitted task may request.'),
   },
-  { description: 'What its queue lets it have.' },
+  { description: 'The number and size of the tasks that the queue has admitted for this job.' },
 );
 
 const jobStatusShape = closedObject(
@@ -146,50 +168,59 @@ const jobStatusShape = closedObject(
     phase: optional(
       oneOf(
         ['Queued', 'Pending', 'Running', 'Updating', 'Suspended', 'Complete', 'Failed'],
-        'The state of the job in one word.',
+        'A one-word summary of the state of the job.',
       ),
     ),
     observedGeneration: optional(count('The generation of the spec that this status describes.')),
-    nodes: optional(count('PerNode: nodes that are to have a task.')),
-    replicas: optional(count('Tasks that exist and have not ended.')),
-    readyReplicas: optional(count('Tasks that are ready.')),
-    updatedReplicas: optional(count('Tasks made from the current template.')),
-    leavingReplicas: optional(count('Tasks that end as soon as others are ready in their place.')),
-    pending: optional(count('Tasks waiting for a node or starting.')),
-    running: optional(count('Tasks running.')),
-    succeeded: optional(count('Indexes that succeeded.')),
-    failed: optional(count('Attempts that failed.')),
-    completedIndexes: optional(text('Batch: indexes that succeeded, as ranges such as 0-3,7.')),
-    failedIndexes: optional(text('Batch: indexes that are given up, as ranges.')),
-    terminating: optional(count('Batch: tasks that are told to end and have not yet.')),
-    aborted: optional(count('Batch: tasks that ran when the job failed, and were ended with it.')),
+    nodes: optional(count('For a PerNode job, the number of nodes that should run a task.')),
+    replicas: optional(count('The number of tasks that exist and have not terminated.')),
+    readyReplicas: optional(count('The number of ready tasks.')),
+    updatedReplicas: optional(count('The number of tasks created from the current template.')),
+    leavingReplicas: optional(
+      count('The number of tasks that will be terminated as soon as their replacements are ready.'),
+    ),
+    pending: optional(count('The number of tasks that are waiting to be scheduled or are starting.')),
+    running: optional(count('The number of running tasks.')),
+    succeeded: optional(count('The number of indexes that succeeded.')),
+    failed: optional(count('The number of failed attempts.')),
+    completedIndexes: optional(text('For a Batch job, the indexes that succeeded, as ranges such as 0-3,7.')),
+    failedIndexes: optional(
+      text('For a Batch job, the indexes that failed and will not be retried, as ranges such as 0-3,7.'),
+    ),
+    terminating: optional(count('For a Batch job, the number of tasks that are terminating.')),
+    aborted: optional(
+      count(
+        'For a Batch job, the number of tasks that were still running when the job failed, and were therefore terminated.',
+      ),
+    ),
     highestAttempt: optional(
-      count('With runPolicy AtMostOnce: the highest attempt any of its tasks has had.'),
+      count("With runPolicy AtMostOnce, the highest attempt number of any of the job's tasks so far."),
     ),
-    unknown: optional(count('Tasks on unreachable nodes.')),
+    unknown: optional(count('The number of tasks on unreachable nodes.')),
     lastProgressTime: optional(
-      time('Service: when more of its tasks were last up to date or ready than before.'),
+      time('For a Service job, the last time at which the number of updated or ready tasks increased.'),
     ),
-    /** Service: the last one of which all tasks were ready. */
+    /** For a Service job, the most recent template for which all tasks were ready. */
     stableTemplate: optional(templateShape),
     admission: optional(admissionShape),
     recommendation: optional(recommendationShape),
     scale: optional(scaleStatusShape),
-    startTime: optional(time('When the first task was created.')),
-    completionTime: optional(time('When the job ended.')),
-    selector: optional(text('Label selector of its tasks.')),
-    templateHash: optional(text('Hash of the current template.')),
+    startTime: optional(time('The time at which the first task was created.')),
+    completionTime: optional(time('The time at which the job finished.')),
+    selector: optional(text("The label selector that matches the job's tasks.")),
+    templateHash: optional(text('The hash of the current template.')),
     notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },
-  { description: 'The observed state, as last seen by the job controller.' },
+  { description: 'The most recently observed state of the job. Set by the job controller.' },
 );
 
 const jobShape = objectShape(
   names.Job,
-  // Until a controller has seen it, it is not what it should be.
+  // observedGeneration defaults to 0, so that clients treat a new job as not yet reconciled until the
+  // controller has seen it.
   { spec: jobSpecShape, status: withDefault(jobStatusShape, { observedGeneration: 0 }) },
-  'A set of identical tasks: a service to keep running, or a batch to run to success.',
+  'A set of identical tasks: either a long-running service, or batch work that runs to completion.',
 );
 
 export type Job = Static<typeof jobShape>;
@@ -197,7 +228,8 @@ export type JobStatus = Static<typeof jobStatusShape>;
 
 export const jobKind = defineKind<Job>({
   ...names.Job,
-  description: 'A set of identical tasks: a service to keep running, or a batch to run to success.',
+  description:
+    'A set of identical tasks: either a long-running service, or batch work that runs to completion.',
   schema: jobShape,
   statusSubresource: true,
   selectableFields: { 'spec.queue': ({ spec }) => spec.queue, 'spec.type': ({ spec }) => spec.type },
@@ -207,7 +239,7 @@ export const jobKind = defineKind<Job>({
     selector: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
     refusal: ({ spec: { scale } }) =>
       scale &&
-      `the job scales by itself, from ${scale.min} to ${scale.max} tasks: change spec.scale, or take it away`,
+      `the job is autoscaled between ${scale.min} and ${scale.max} tasks; change or remove spec.scale instead`,
     withReplicas: (job, replicas) => ({
       ...job,
       spec: { ...job.spec, ...(job.spec.type === 'Batch' ? { parallelism: replicas } : { replicas }) },
@@ -218,19 +250,20 @@ export const jobKind = defineKind<Job>({
     {
       name: 'Type',
       type: 'string',
-      description: 'Service, PerNode or Batch.',
+      description: 'The job type: Service, PerNode or Batch.',
       cell: ({ spec }) => spec.type,
     },
     {
       name: 'Ready',
       type: 'string',
-      description: 'Ready tasks of a service, or succeeded indexes of a batch, out of all.',
+      description:
+        'The number of ready tasks (or succeeded indexes, for a Batch job) out of the desired number.',
       cell: readiness,
     },
     {
       name: 'Status',
       type: 'string',
-      description: 'The state of the job in one word.',
+      description: 'A one-word summary of the state of the job.',
       cell: ({ metadata, status }) =>
         metadata.deletionTimestamp ? 'Terminating' : (status.phase ?? 'Pending'),
     },
@@ -239,38 +272,39 @@ export const jobKind = defineKind<Job>({
       name: 'Up-to-date',
       type: 'integer',
       priority: 1,
-      description: 'Tasks of the current template.',
+      description: 'The number of tasks created from the current template.',
       cell: ({ status }) => status.updatedReplicas ?? 0,
     },
     {
       name: 'Failed',
       type: 'integer',
       priority: 1,
-      description: 'Failed attempts.',
+      description: 'The number of failed attempts.',
       cell: ({ status }) => status.failed ?? 0,
     },
     {
       name: 'Images',
       type: 'string',
       priority: 1,
-      description: 'Images of its containers.',
+      description: 'The container images in the template.',
       cell: ({ spec }) => spec.template.spec.containers.map(({ image }) => image ?? '<host>').join(','),
     },
     {
       name: 'Selector',
       type: 'string',
       priority: 1,
-      description: 'Label selector of its tasks.',
+      description: "The label selector that matches the job's tasks.",
       cell: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
     },
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name, maxJobNameLength),
     applyDefaults: (job, old) => {
-      // Who takes the scale away keeps the size that it has come to, unless it says another.
+      // When `spec.scale` is removed, the job keeps its current size unless the update sets `replicas`.
       if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= wantedTasks(old);
       defaultJob(job);
-      // Another template is tried out anew, also one that was promoted before.
+      // A template change always goes through the canary phase again, even if that template was promoted
+      // earlier.
       if (old && !isDeepStrictEqual(job.spec.template, old.spec.template))
         delete job.metadata.annotations?.[promotedTemplateAnnotation];
     },
@@ -279,7 +313,7 @@ export const jobKind = defineKind<Job>({
   },
 });
 
-/** `path`: where the spec stands in its object. */
+/** Returns the API warnings for a job spec. `path` is the field path of the spec in its object. */
 export function jobWarnings({ template, scale, resources }: Job['spec'], path: string): string[] {
   const { metadata, spec } = template;
   return [
@@ -290,7 +324,7 @@ export function jobWarnings({ template, scale, resources }: Job['spec'], path: s
   ];
 }
 
-/** A job, or what one is made from. */
+/** A job, or a job template in a CronJob or Workflow. */
 type WithSpec = Pick<Job, 'spec'>;
 
 export function defaultJob({ spec }: WithSpec): void {
@@ -298,7 +332,7 @@ export function defaultJob({ spec }: WithSpec): void {
   if (spec.type === 'Service' && !spec.scale) spec.replicas ??= 1;
   if (spec.scale?.behavior) spec.scale.behavior = wholeBehavior(spec.scale.behavior);
   if (spec.type === 'Batch') {
-    // `parallelism` alone is what makes a work queue.
+    // A NonIndexed job with `parallelism` but no `completions` is a work queue, so `completions` stays unset.
     if (!isWorkQueue(spec) || spec.parallelism === undefined) spec.completions ??= 1;
     spec.backoffLimit ??= usualBackoffLimit(spec);
   }
@@ -331,7 +365,9 @@ function labelCauses(labels: Record<string, string> = {}, path: string): Cause[]
     const problem =
       qualifiedNameError(key) ??
       labelValueError(value) ??
-      (key.startsWith('gantry.dev/') && key !== reservationLabel ? 'is set by Gantry' : undefined);
+      (key.startsWith('gantry.dev/') && key !== reservationLabel
+        ? 'the gantry.dev/ label prefix is reserved for labels that Gantry sets'
+        : undefined);
     return problem ? [{ field: `${path}[${key}]`, message: problem }] : [];
   });
 }
@@ -342,18 +378,22 @@ function gangSizeCauses(job: WithSpec): Cause[] {
   return suspend || wanted === 0 ? [] : gangCauses(gang, Math.min(wanted, parallelism ?? wanted));
 }
 
-/** The type of a job never changes. A batch is a single run of one template, so its content is fixed as well. */
+/**
+ * Validates an update against the immutable fields. The type of a job never changes. A batch job is a single
+ * run of one template, so its template is immutable too.
+ */
 function changeCauses({ spec }: WithSpec, { spec: old }: WithSpec): Cause[] {
   const causes: Cause[] = [];
   const forbid = (field: string, message: string): void => {
     causes.push({ field, message, reason: 'FieldValueForbidden' });
   };
-  if (!isDeepStrictEqual(old.gang, spec.gang)) forbid('spec.gang', 'cannot be changed: create a new job');
+  if (!isDeepStrictEqual(old.gang, spec.gang))
+    forbid('spec.gang', 'field is immutable; create a new job instead');
   if ((old.runPolicy === 'AtMostOnce') !== (spec.runPolicy === 'AtMostOnce'))
-    forbid('spec.runPolicy', 'cannot be changed: create a new job');
-  if (old.type !== spec.type) forbid('spec.type', 'cannot be changed');
+    forbid('spec.runPolicy', 'cannot be changed to or from AtMostOnce; create a new job instead');
+  if (old.type !== spec.type) forbid('spec.type', 'field is immutable');
   if (spec.type !== 'Batch') return causes;
-  const ofBatch = 'cannot be changed in a Batch job: create a new job';
+  const ofBatch = 'field is immutable in a Batch job; create a new job instead';
   if (spec.completionMode !== old.completionMode) forbid('spec.completionMode', ofBatch);
   if (spec.completions !== old.completions && spec.completionMode !== 'Indexed')
     forbid('spec.completions', ofBatch);

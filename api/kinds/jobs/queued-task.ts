@@ -1,12 +1,13 @@
 /**
- * Standalone tasks in a queue: Pods and tasks without a job, and units of Reservations. The API server creates them with a scheduling
- * gate, and the queue controller removes it when the queue has capacity. Free of schemas.
+ * Queueing of standalone tasks: Pods, tasks without a job, and the units of Reservations. The API server
+ * creates them with a scheduling gate, and the queue controller removes the gate when the queue has capacity.
+ * Does not load any schema.
  */
 
 import type { Task } from '../tasks/task.ts';
 import { queueLabel } from './job-labels.ts';
 
-/** Label that the API server gives such a task, beside the name of its queue. */
+/** Label that the API server sets on a queued standalone task, in addition to the queue label. */
 export const standaloneLabel = 'gantry.dev/standalone';
 
 export const queueGate = 'gantry.dev/queue';
@@ -19,7 +20,7 @@ export function waitsForQueue({ spec }: { spec: Pick<Task['spec'], 'schedulingGa
   return (spec.schedulingGates ?? []).some(({ name }) => name === queueGate);
 }
 
-/** A standalone task without the labels and the gate that put it into its queue. */
+/** Returns a standalone task without its queue labels and its queue scheduling gate. */
 export function outsideQueue<T extends Pick<Task, 'metadata' | 'spec'>>(task: T): T {
   if (!isStandalone(task)) return task;
   const { [standaloneLabel]: _mark, [queueLabel]: _queue, ...labels } = task.metadata.labels ?? {};

@@ -1,6 +1,7 @@
 /**
- * `identity` of a Service job: its tasks are no copies of each other. An index keeps its name and its own volumes when
- * its task is replaced: `db-0` with the claim `data-db-0`.
+ * Schema and validation for `spec.identity`, which gives the tasks of a Service job stable identities, as in
+ * a StatefulSet. An index keeps its name and its volumes when its task is replaced, for example `db-0` with
+ * the claim `data-db-0`.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -10,21 +11,29 @@ import { closedObject, count, list, oneOf, optional, stringMap, text, withDefaul
 import { claimSpecCauses, claimSpecShape } from '../storage/persistent-volume-claim.ts';
 
 const retention = (when: string) =>
-  withDefault(oneOf(['Retain', 'Delete'], `What becomes of its claims when ${when}.`), 'Retain');
+  withDefault(
+    oneOf(
+      ['Retain', 'Delete'],
+      `Whether to retain or delete the PersistentVolumeClaims created from volumeClaimTemplates when ${when}.`,
+    ),
+    'Retain',
+  );
 
 export const claimRetentionFields = {
-  whenDeleted: retention('it is deleted'),
-  whenScaled: retention('it is scaled down: of those that no task mounts any more'),
+  whenDeleted: retention('the workload is deleted'),
+  whenScaled: retention('the workload is scaled down. Applies only to claims that no task mounts any more'),
 };
 
 export const identityShape = closedObject(
   {
-    name: optional(text('What the names of its tasks begin with: NAME-0, NAME-1, …. Default: its own name.')),
-    firstIndex: withDefault(count('The lowest index.', { maximum: 1_000_000 }), 0),
+    name: optional(
+      text('The prefix of the task names: NAME-0, NAME-1 and so on. Defaults to the name of the job.'),
+    ),
+    firstIndex: withDefault(count('The index of the first task.', { maximum: 1_000_000 }), 0),
     order: withDefault(
       oneOf(
         ['OneByOne', 'Parallel'],
-        'OneByOne: a task starts when those of all lower indexes are available, and ends when those of all higher ones are gone.',
+        'The order in which tasks start and stop. OneByOne: a task starts after all lower indexes are available, and terminates after all higher indexes are deleted. Parallel: tasks do not wait for each other.',
       ),
       'OneByOne',
     ),
@@ -32,13 +41,15 @@ export const identityShape = closedObject(
       list(
         closedObject({
           metadata: closedObject({
-            name: text('Name of the volume for containers. The claim is called <name>-<task>.'),
-            labels: optional(stringMap('Labels of the claims.')),
-            annotations: optional(stringMap('Annotations of the claims.')),
+            name: text(
+              'The volume name that containers use in volumeMounts. Each claim is named <name>-<task>.',
+            ),
+            labels: optional(stringMap('The labels to set on each claim.')),
+            annotations: optional(stringMap('The annotations to set on each claim.')),
           }),
           spec: claimSpecShape,
         }),
-        'A claim for each index, made before its task and kept when that is replaced.',
+        'Templates for the PersistentVolumeClaims of each index. A claim is created before its task, and is retained when the task is replaced.',
         { maxItems: 100 },
       ),
     ),
@@ -46,17 +57,17 @@ export const identityShape = closedObject(
   },
   {
     description:
-      'Service: tasks keep their names. The next task of an index is made when the last one is gone; updates go from the highest index down.',
+      'Gives the tasks of a Service job stable names and volumes, as in a StatefulSet. A replacement task is created only after the previous task of its index is deleted. Updates proceed from the highest index to the lowest.',
   },
 );
 
 export type Identity = Static<typeof identityShape>;
 
-/** So that an index of five digits fits into a host name. */
+/** Leaves space in a 63-character hostname for a hyphen and a five-digit index. */
 const maxNameLength = 57;
 
 interface Identified {
-  /** Absent: it is for jobs that are still to be made. */
+  /** Unset when validating a job template, because the job has no name yet. */
   metadata?: { name: string };
   spec: { identity?: Identity; update: { maxSurge: number | string } };
 }
@@ -68,13 +79,19 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
     causes.push({ field, message });
   };
   if (old && !isDeepStrictEqual(fixed(identity), fixed(old.spec.identity)))
-    add('spec.identity', 'cannot be changed, but for firstIndex, order and claimRetention: create a new job');
+    add(
+      'spec.identity',
+      'only firstIndex, order and claimRetention may be changed; create a new job to change other fields',
+    );
   if (!identity) return causes;
   const name = identity.name ?? metadata?.name;
   const problem = name === undefined ? undefined : dnsLabelError(name, maxNameLength);
   if (problem) add(identity.name === undefined ? 'metadata.name' : 'spec.identity.name', problem);
   if (!['0', '0%'].includes(String(update.maxSurge)))
-    add('spec.update.maxSurge', 'must be 0 with an identity: a name is that of one task');
+    add(
+      'spec.update.maxSurge',
+      'must be 0 when spec.identity is set, because two tasks cannot have the same name',
+    );
   return [...causes, ...claimTemplateCauses(identity.volumeClaimTemplates, 'spec.identity')];
 }
 

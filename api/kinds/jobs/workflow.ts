@@ -1,6 +1,7 @@
 /**
- * Workflow: batch jobs that wait for one another. A step starts when all the steps it comes after are complete; its job
- * is named `<workflow>-<step>`. What comes after a step that failed is skipped, everything else goes on.
+ * Workflow runs batch jobs in dependency order. A step starts when all the steps in its `after` list are
+ * complete, and its job is named `<workflow>-<step>`. Steps that depend on a failed step are skipped, and all
+ * other steps continue.
  *
  *   Waiting ─▶ Running ─▶ Complete | Failed
  *      └─────▶ Skipped
@@ -27,12 +28,14 @@ import {
 import { defaultJob, jobSpecShape, jobWarnings, maxJobNameLength, validateJob } from './job.ts';
 
 const stepShape = closedObject({
-  name: text('Name of the step.', { minLength: 1 }),
-  after: optional(list(text('Name of another step.'), 'Steps that have to end first.')),
+  name: text('The name of the step, unique within the workflow.', { minLength: 1 }),
+  after: optional(
+    list(text('The name of an earlier step.'), 'The steps that must finish before this step starts.'),
+  ),
   when: withDefault(
     oneOf(
       ['Succeeded', 'Ended'],
-      'Succeeded: all the steps before it are complete. Ended: they are over, however they ended, as for cleaning up.',
+      'When the step runs. Succeeded: only if all the steps in `after` completed successfully. Ended: once they have finished with any result, which is useful for cleanup steps.',
     ),
     'Succeeded',
   ),
@@ -41,16 +44,18 @@ const stepShape = closedObject({
 
 const workflowSpecShape = closedObject(
   {
-    steps: list(stepShape, 'What to do. Steps that wait for nothing start at once.', {
+    steps: list(stepShape, 'The steps of the workflow. Steps without dependencies start immediately.', {
       minItems: 1,
       mapKeys: ['name'],
     }),
-    suspend: optional(flag('If true, no further step is started. Steps that run go on.')),
+    suspend: optional(flag('If true, no new steps are started. Steps that are already running continue.')),
     ttlSecondsAfterFinished: optional(
-      count('Seconds after which a finished workflow is deleted, with its jobs.'),
+      count(
+        'The number of seconds after it finishes at which the workflow and its jobs are automatically deleted.',
+      ),
     ),
   },
-  { description: 'What to do, and in which order.' },
+  { description: 'The steps to run, and the dependencies between them.' },
 );
 
 const stepPhases = ['Waiting', 'Running', 'Complete', 'Failed', 'Skipped'] as const;
@@ -58,26 +63,29 @@ const stepPhases = ['Waiting', 'Running', 'Complete', 'Failed', 'Skipped'] as co
 const workflowStatusShape = closedObject(
   {
     phase: optional(
-      oneOf(['Running', 'Suspended', 'Complete', 'Failed'], 'The state of the workflow in one word.'),
+      oneOf(
+        ['Running', 'Suspended', 'Complete', 'Failed'],
+        'A one-word summary of the state of the workflow.',
+      ),
     ),
     steps: optional(
       list(
         closedObject({
-          name: text('Name of the step.'),
-          phase: oneOf(stepPhases, 'The state of the step in one word.'),
-          message: optional(text('Why it failed, or cannot start.')),
+          name: text('The name of the step.'),
+          phase: oneOf(stepPhases, 'A one-word summary of the state of the step.'),
+          message: optional(text('A human-readable explanation of why the step failed or cannot start.')),
         }),
-        'How far each step is.',
+        'The status of each step.',
         { mapKeys: ['name'] },
       ),
     ),
-    completionTime: optional(time('When the workflow ended.')),
+    completionTime: optional(time('The time at which the workflow finished.')),
     conditions: optional(conditionsShape),
   },
-  { description: 'The observed state, as last seen by the workflow controller.' },
+  { description: 'The most recently observed state of the workflow. Set by the workflow controller.' },
 );
 
-const description = 'Batch jobs that wait for one another.';
+const description = 'A set of batch jobs that run in dependency order.';
 
 const workflowShape = objectShape(
   names.Workflow,
@@ -98,14 +106,14 @@ export const workflowKind = defineKind<Workflow>({
     {
       name: 'Steps',
       type: 'string',
-      description: 'Steps that are over, out of all.',
+      description: 'The number of finished steps out of the total.',
       cell: ({ spec, status }) =>
         `${(status.steps ?? []).filter(({ phase }) => !['Waiting', 'Running'].includes(phase)).length}/${spec.steps.length}`,
     },
     {
       name: 'Status',
       type: 'string',
-      description: 'The state of the workflow in one word.',
+      description: 'A one-word summary of the state of the workflow.',
       cell: ({ metadata, status }) =>
         metadata.deletionTimestamp ? 'Terminating' : (status.phase ?? 'Pending'),
     },
@@ -114,7 +122,7 @@ export const workflowKind = defineKind<Workflow>({
       name: 'Now',
       type: 'string',
       priority: 1,
-      description: 'Steps that run.',
+      description: 'The names of the running steps.',
       cell: ({ status }) =>
         (status.steps ?? []).flatMap(({ name, phase }) => (phase === 'Running' ? name : [])).join(','),
     },
@@ -142,7 +150,7 @@ function workflowCauses({ metadata, spec }: Workflow, old?: Workflow): Cause[] {
   if (old && !isDeepStrictEqual(old.spec.steps, spec.steps))
     causes.push({
       field: 'spec.steps',
-      message: 'cannot be changed: create a new workflow',
+      message: 'field is immutable; create a new workflow instead',
       reason: 'FieldValueForbidden',
     });
   return causes;
@@ -152,12 +160,12 @@ function nameCauses({ name }: WorkflowStep, workflow: string, at: string): Cause
   const message =
     dnsLabelError(name) ??
     (workflow.length + 1 + name.length > maxJobNameLength
-      ? `is too long: with the name of the workflow, it may have ${maxJobNameLength - 1} characters`
+      ? `the step name and the workflow name together must be no more than ${maxJobNameLength - 1} characters`
       : undefined);
   return message === undefined ? [] : [{ field: `${at}.name`, message }];
 }
 
-/** Every step comes after steps that stand before it, so they cannot wait in a circle. */
+/** Checks that a step depends only on steps listed before it, which rules out dependency cycles. */
 function orderCauses(
   { name, after = [] }: WorkflowStep,
   steps: readonly WorkflowStep[],
@@ -168,18 +176,24 @@ function orderCauses(
   return after.flatMap((wanted, index) =>
     earlier.has(wanted)
       ? []
-      : [{ field: `${at}.after[${index}]`, message: `${JSON.stringify(wanted)} is no step above this one` }],
+      : [
+          {
+            field: `${at}.after[${index}]`,
+            message: `${JSON.stringify(wanted)} is not the name of an earlier step; a step may depend only on steps listed before it`,
+          },
+        ],
   );
 }
 
 function jobCauses({ job }: WorkflowStep, at: string): Cause[] {
   if (job.type !== 'Batch')
-    return [{ field: `${at}.job.type`, message: 'must be Batch: a Service never ends' }];
+    return [{ field: `${at}.job.type`, message: 'must be Batch, because other job types never finish' }];
   if (job.ttlSecondsAfterFinished !== undefined)
     return [
       {
         field: `${at}.job.ttlSecondsAfterFinished`,
-        message: 'cannot be set: a job that is gone would be run again; see spec.ttlSecondsAfterFinished',
+        message:
+          "may not be set on a step, because a step whose job is deleted would run again; use the workflow's spec.ttlSecondsAfterFinished instead",
       },
     ];
   return validateJob({ spec: job }).map((cause) => ({

@@ -1,6 +1,7 @@
 /**
- * Framework: a scheduler that places for itself. It is offered room, and launches tasks on it; who speaks for it is
- * written by whoever makes the offers. Its tasks belong to it: they end with the object.
+ * Framework represents a Mesos-style scheduler that makes its own placement decisions: it receives resource
+ * offers and launches tasks on them. The component that sends the offers also records the state of the
+ * scheduler's connection here. The Framework owns its tasks, so deleting it terminates them.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';
@@ -24,36 +25,43 @@ const frameworkSpecShape = closedObject(
     roles: withDefault(
       list(
         Type.String(),
-        'On whose behalf it is offered room: names of queues, or of parts of one, such as research/crawl.',
+        'The roles for which the framework receives offers. A role is the name of a Queue, or a path below one, such as research/crawl.',
       ),
       [everybodysRole],
     ),
     failoverTimeoutSeconds: withDefault(
-      count('How long its tasks go on when nobody speaks for it. Default: they end at once.'),
+      count(
+        "The number of seconds for which the framework's tasks keep running after its scheduler disconnects. Defaults to 0, which terminates them immediately.",
+      ),
       0,
     ),
-    capabilities: withDefault(list(Type.String(), 'What it is prepared for, in the words of Mesos.'), []),
-    user: optional(text('As whom it says that its tasks run.')),
-    principal: optional(text('As whom its scheduler has logged in.')),
-    hostname: optional(text('Where its scheduler runs.')),
-    webUrl: optional(text('Its own pages.')),
+    capabilities: withDefault(
+      list(Type.String(), 'The Mesos framework capabilities that the scheduler supports.'),
+      [],
+    ),
+    user: optional(text("The user that the framework's tasks run as, as declared by its scheduler.")),
+    principal: optional(text("The principal that the framework's scheduler authenticated as.")),
+    hostname: optional(text("The host on which the framework's scheduler runs.")),
+    webUrl: optional(text("The URL of the framework's web UI.")),
   },
-  { description: 'What its scheduler said of it.' },
+  { description: 'The framework information that the scheduler provided when it subscribed.' },
 );
 
 const frameworkStatusShape = closedObject(
   {
-    connected: withDefault(flag('Whether its scheduler listens.'), false),
-    suppressedRoles: optional(list(Type.String(), 'For which of its roles it wants no offers.')),
-    registeredTime: optional(time('When its scheduler first subscribed.')),
-    reregisteredTime: optional(time('When it last did.')),
-    disconnectedTime: optional(time('Since when nobody has listened.')),
-    tasks: withDefault(count('Tasks that have not ended.'), 0),
+    connected: withDefault(flag("Whether the framework's scheduler is currently connected."), false),
+    suppressedRoles: optional(
+      list(Type.String(), 'The roles for which the framework has suppressed offers.'),
+    ),
+    registeredTime: optional(time("The time at which the framework's scheduler first subscribed.")),
+    reregisteredTime: optional(time("The time at which the framework's scheduler last resubscribed.")),
+    disconnectedTime: optional(time("The time at which the framework's scheduler disconnected.")),
+    tasks: withDefault(count("The number of the framework's tasks that have not terminated."), 0),
   },
-  { description: 'How it is.' },
+  { description: 'The most recently observed state of the framework.' },
 );
 
-const description = 'A scheduler that is offered room, and launches tasks on it.';
+const description = 'A Mesos-style scheduler that receives resource offers and launches tasks on them.';
 
 const frameworkShape = objectShape(
   names.Framework,
@@ -73,19 +81,19 @@ export const frameworkKind = defineKind<Framework>({
     {
       name: 'Status',
       type: 'string',
-      description: 'Whether its scheduler listens.',
+      description: "Whether the framework's scheduler is connected.",
       cell: ({ status }) => (status.connected ? 'Connected' : 'Disconnected'),
     },
     {
       name: 'Roles',
       type: 'string',
-      description: 'On whose behalf it is offered room.',
+      description: 'The roles for which the framework receives offers.',
       cell: ({ spec }) => spec.roles.join(','),
     },
     {
       name: 'Tasks',
       type: 'integer',
-      description: 'Tasks that have not ended.',
+      description: 'The number of tasks that have not terminated.',
       cell: ({ status }) => status.tasks,
     },
     ageColumn,
@@ -93,7 +101,7 @@ export const frameworkKind = defineKind<Framework>({
       name: 'Host',
       type: 'string',
       priority: 1,
-      description: 'Where its scheduler runs.',
+      description: "The host on which the framework's scheduler runs.",
       cell: ({ spec }) => spec.hostname ?? '<none>',
     },
   ],

@@ -1,6 +1,7 @@
 /**
- * Offer: room on a node that a framework may launch tasks on, and has not answered for yet. It keeps nobody else off the
- * node: who launches first has the room (docs/design/0014).
+ * Offer is an outstanding Mesos resource offer: resources on a node that a framework has not accepted or
+ * declined yet. An offer does not lock the resources. The first scheduler to launch a task gets them
+ * (docs/design/0014).
  */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
@@ -9,16 +10,16 @@ import { closedObject, objectShape, optional, quantities, text } from '../shapes
 
 const offerSpecShape = closedObject(
   {
-    framework: text('Who may have it.'),
-    node: text('Where it is.'),
-    role: text('On whose behalf the framework is offered it.'),
-    resources: quantities('What is free there.'),
-    ports: optional(text('Ports of the node that go with it, such as 31000-32000.')),
+    framework: text('The name of the Framework that the offer was made to.'),
+    node: text('The name of the node that has the offered resources.'),
+    role: text('The role under which the resources are offered.'),
+    resources: quantities('The offered resources, which are unallocated on the node.'),
+    ports: optional(text('The host port ranges included in the offer, such as 31000-32000.')),
   },
-  { description: 'What is offered.' },
+  { description: 'The offered resources, and the framework that they are offered to.' },
 );
 
-const description = 'Room on a node that a framework may launch tasks on.';
+const description = 'Resources on one node that are offered to a Mesos framework for launching tasks.';
 
 const offerShape = objectShape(names.Offer, { spec: offerSpecShape }, description);
 
@@ -34,15 +35,25 @@ export const offerKind = defineKind<Offer>({
     {
       name: 'Framework',
       type: 'string',
-      description: 'Who may have it.',
+      description: 'The framework that the offer was made to.',
       cell: ({ spec }) => spec.framework,
     },
-    { name: 'Node', type: 'string', description: 'Where it is.', cell: ({ spec }) => spec.node },
-    { name: 'Role', type: 'string', description: 'On whose behalf.', cell: ({ spec }) => spec.role },
+    {
+      name: 'Node',
+      type: 'string',
+      description: 'The node that has the offered resources.',
+      cell: ({ spec }) => spec.node,
+    },
+    {
+      name: 'Role',
+      type: 'string',
+      description: 'The role under which the resources are offered.',
+      cell: ({ spec }) => spec.role,
+    },
     {
       name: 'Resources',
       type: 'string',
-      description: 'What is free there.',
+      description: 'The offered resources.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)

@@ -1,12 +1,14 @@
 /**
- * The volume by which a Pod's programs reach the API. Kubernetes writes it into every Pod, and programs look for it there;
- * a task says no more than which account it has, and its node mounts the rest. So Pods show it, and it is never stored. Pure.
+ * Adds and removes the `kube-api-access` service account volume of a Pod. Kubernetes injects this volume into
+ * every Pod, and clients expect to find it there. A task only names its service account, and the node agent
+ * mounts the credentials. The volume is therefore added when a Pod is read and is never stored. Pure
+ * functions.
  */
 import { apiAccessPath, rootCertificates } from '../names.ts';
 
 type Json = Record<string, unknown>;
 
-/** In Kubernetes, `kube-api-access-` and five letters of chance. */
+/** Kubernetes names this volume `kube-api-access-` followed by five random characters. */
 const name = 'kube-api-access-gantry';
 const mount = { name, readOnly: true, mountPath: apiAccessPath };
 const volume = {
@@ -47,7 +49,9 @@ export function withoutApiAccess<T extends Json>(spec: T): T {
   return { ...rest, ...(others.length > 0 ? { volumes: others } : {}) } as T;
 }
 
-/** Containers without any mounts have no list of them. */
+/**
+ * Applies `change` to the volume mounts of every container. Omits `volumeMounts` where the result is empty.
+ */
 function withMounts(spec: Json, change: (mounts: Json[]) => Json[]): Json {
   const changed = mountingFields.flatMap((field) => {
     const containers = spec[field] as Json[] | undefined;

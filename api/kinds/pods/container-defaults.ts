@@ -1,6 +1,6 @@
 /**
- * What Kubernetes writes into each container of a Pod that says nothing of it. Pods show it, and tasks do not store it, as
- * it is what they do anyway. Pure.
+ * The defaults that Kubernetes sets on each container of a Pod. They are added when a Pod is read and are not
+ * stored in the task, because tasks behave this way by default. Pure functions.
  */
 import { parseReference } from '../tasks/image-reference.ts';
 
@@ -10,7 +10,7 @@ const containerFields = ['initContainers', 'containers', 'ephemeralContainers'];
 
 function defaultsOf({ image }: Json): Json {
   const name = typeof image === 'string' ? parseReference(image) : undefined;
-  // Whether `latest` is asked for each time depends on where the node has it from.
+  // For the `latest` tag, the default pull policy depends on where the node got the image, so none is shown.
   const isFixed = name !== undefined && name.tag !== 'latest';
   return {
     terminationMessagePath: '/dev/termination-log',

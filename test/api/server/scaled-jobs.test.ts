@@ -63,7 +63,7 @@ describe('a job that scales', () => {
     const { status, body } = await server.mergePatch(`${jobs}/own/scale`, { spec: { replicas: 4 } });
     expect([status, body.message]).toEqual([
       422,
-      'Job.gantry.dev "own" is invalid: spec.replicas: Forbidden: the job scales by itself, from 1 to 5 tasks: change spec.scale, or take it away',
+      'Job.gantry.dev "own" is invalid: spec.replicas: Forbidden: the job is autoscaled between 1 and 5 tasks; change or remove spec.scale instead',
     ]);
   });
 
@@ -119,7 +119,7 @@ describe('a job that scales', () => {
 
   it('is a service', async () => {
     const batch = draft('batch', { max: 2 }, { type: 'Batch' });
-    expect((await server.post(jobs, batch)).body.message).toContain('has no meaning in a Batch job');
+    expect((await server.post(jobs, batch)).body.message).toContain('may not be set in a Batch job');
   });
 });
 

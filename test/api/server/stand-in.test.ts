@@ -114,7 +114,7 @@ it('does so for every eviction of a task that says so itself, kubectl drain incl
 it.each([
   ['no surge is allowed', { type: 'Service', replicas: 1 }],
   ['an index never has two tasks', { type: 'Service', replicas: 1, runPolicy: 'AtMostOnce' }],
-  ['its name is that of one task', { type: 'Service', replicas: 1, identity: {} }],
+  ['spec.identity allows only one task per name at a time', { type: 'Service', replicas: 1, identity: {} }],
   ['it is batch work', { type: 'Batch', replicas: undefined }],
 ])('ends the task at once where %s', async (why, spec) => {
   const name = await serve(why.replaceAll(' ', '-'), spec);

@@ -51,7 +51,7 @@ describe('a pool', () => {
     ],
     [
       { template: { ...template, labels: { 'gantry.dev/node-pool': 'x' } } },
-      'spec.template.labels.gantry.dev/node-pool: is set by the pool itself',
+      'spec.template.labels.gantry.dev/node-pool: this label is reserved: the node pool sets it automatically',
     ],
     [{ provision: {} }, 'spec.provision: Required value: exactly one of command and webhook'],
     [
@@ -60,11 +60,11 @@ describe('a pool', () => {
     ],
     [
       { provision: { command: ['/bin/sh', '-c', 'id'] } },
-      'spec.provision.command[0]: must be the name of a program in the directory --machine-providers of the controllers, without a path',
+      "spec.provision.command[0]: must be a file name without a path: the name of a program in the controllers' --machine-providers directory",
     ],
     [
       { provision: { webhook: { url: 'http://machines.example.com' } } },
-      'spec.provision.webhook.url: must begin with https://; http:// only for the machine of the controllers itself',
+      'spec.provision.webhook.url: must begin with https:// (http:// is allowed only for loopback addresses)',
     ],
     [{ idleAfter: 'soon' }, 'spec.idleAfter: "soon" is not a duration such as 30s, 5m or 1h30m'],
     [{ lostAfter: '1s' }, 'spec.lostAfter: must be at least 60s'],

@@ -25,9 +25,9 @@ describe('the size a job allows its tasks', () => {
   it('is of cpu and memory, and of containers there are', () => {
     const containers = [{ name: 'wbe', max: { cpu: '0' } }];
     expect(problems({ mode: 'Recommend', max: { pods: '3' }, containers })).toEqual([
-      'spec.resources.max[pods]: only cpu and memory have a right size',
+      'spec.resources.max[pods]: vertical autoscaling supports only cpu and memory',
       'spec.resources.containers[0].name: the template has no container "wbe"',
-      'spec.resources.containers[0].max[cpu]: must be more than nothing',
+      'spec.resources.containers[0].max[cpu]: must be greater than 0',
     ]);
   });
 });

@@ -72,8 +72,8 @@ describe('a Job is refused for', () => {
         successPolicy: { rules: [{ succeededIndexes: '0-5' }, { succeededIndexes: '1,0' }, {}] },
       },
       [
-        'spec.successPolicy.rules[0].succeededIndexes: Invalid value: "0-5": has index 5, and the last one is 1',
-        'spec.successPolicy.rules[1].succeededIndexes: Invalid value: "1,0": must be in order, with each index once',
+        'spec.successPolicy.rules[0].succeededIndexes: Invalid value: "0-5": index 5 is out of range; the highest index is 1',
+        'spec.successPolicy.rules[1].succeededIndexes: Invalid value: "1,0": must list indexes in ascending order, without overlaps or duplicates',
         'spec.successPolicy.rules[2]: Required value: at least one of succeededCount or succeededIndexes must be specified',
       ],
     ],
@@ -85,11 +85,11 @@ describe('a Job is refused for', () => {
         { action: 'Count', onExitCodes: { containerName: 'x', operator: 'NotIn', values: [2, 1] } },
       ),
       [
-        'spec.podFailurePolicy.rules[0]: Invalid value: must have either onExitCodes or onPodConditions',
+        'spec.podFailurePolicy.rules[0]: Invalid value: must specify exactly one of onExitCodes and onPodConditions',
         'spec.podFailurePolicy.rules[1].action: Invalid value: "FailIndex": requires the backoffLimitPerIndex to be set',
         'spec.podFailurePolicy.rules[1].onExitCodes.values[0]: Invalid value: 0: must not be 0 for the In operator',
         'spec.podFailurePolicy.rules[2].onExitCodes.containerName: Invalid value: "x": must be one of the container or initContainer names in the pod template',
-        'spec.podFailurePolicy.rules[2].onExitCodes.values: Invalid value: must be ordered, and have each exit code once',
+        'spec.podFailurePolicy.rules[2].onExitCodes.values: Invalid value: must be in ascending order and must not contain duplicates',
       ],
     ],
     [

@@ -224,7 +224,7 @@ describe('a broken field is named with its path and what it may be', () => {
     [
       'a batch with replicas',
       job({ type: 'Batch', replicas: 2 }),
-      'spec.replicas: Invalid value: 2: has no meaning in a Batch job',
+      'spec.replicas: Invalid value: 2: may not be set in a Batch job',
     ],
     [
       'an update that cannot go on',
