@@ -12,6 +12,7 @@ import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import { aborted } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
@@ -178,11 +179,4 @@ export class ControllerRuntime {
       },
     };
   }
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
 }

@@ -1,3 +1,5 @@
+/** Helpers for abort signals. */
+
 /**
  * An AbortController that also aborts with its parent. Unlike `AbortSignal.any` it can be let go of, so
  * short-lived work under a signal that lives as long as the process leaves nothing behind.
@@ -25,4 +27,12 @@ export class LinkedAbort {
   release(): void {
     this.#parent?.removeEventListener('abort', this.#follow);
   }
+}
+
+/** Resolves when the signal aborts, or at once if it already has. */
+export function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener('abort', () => resolve(), { once: true });
+  });
 }

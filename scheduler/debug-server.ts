@@ -8,6 +8,7 @@
 import { ApiError } from '../api/meta/api-error.ts';
 import { httpServer, listenOn, queryOf } from '../client/transport/http-server.ts';
 import { LocalCallers } from '../client/transport/local-caller.ts';
+import { joinMetrics, metric } from '../lib/prometheus-text.ts';
 import type { DecisionRing } from './decision-ring.ts';
 import type { CommitMetrics } from './plan-committer.ts';
 
@@ -62,24 +63,22 @@ const help: Record<keyof DebugSource['metrics'], string> = {
 };
 
 function metricsText({ metrics, queue }: DebugSource): string {
-  const counters = Object.entries(help).flatMap(([name, text]) => {
+  const counters = Object.entries(help).map(([name, text]) => {
     const full = `scheduler_${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}_total`;
-    return [
-      `# HELP ${full} ${text}`,
-      `# TYPE ${full} counter`,
-      `${full} ${metrics[name as keyof typeof help]}`,
-    ];
+    return metric(full, 'counter', [[{}, metrics[name as keyof typeof help]]], text);
   });
   const { bound, conflicts } = metrics;
   const fraction = bound + conflicts === 0 ? 0 : conflicts / (bound + conflicts);
   const { gone: _gone, ...depths } = queue.depths();
-  const gauges = [
-    '# HELP scheduler_conflict_fraction Of the binds asked for, the share that somebody else was faster with.',
-    '# TYPE scheduler_conflict_fraction gauge',
-    `scheduler_conflict_fraction ${fraction}`,
-    '# HELP scheduler_pending_tasks Tasks that wait, by where they wait.',
-    '# TYPE scheduler_pending_tasks gauge',
-    ...Object.entries(depths).map(([place, count]) => `scheduler_pending_tasks{queue="${place}"} ${count}`),
-  ];
-  return `${[...counters, ...gauges].join('\n')}\n`;
+  const pending = Object.entries(depths).map(([place, count]) => [{ queue: place }, count] as const);
+  return joinMetrics(
+    ...counters,
+    metric(
+      'scheduler_conflict_fraction',
+      'gauge',
+      [[{}, fraction]],
+      'Of the binds asked for, the share that somebody else was faster with.',
+    ),
+    metric('scheduler_pending_tasks', 'gauge', pending, 'Tasks that wait, by where they wait.'),
+  );
 }

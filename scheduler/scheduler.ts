@@ -15,6 +15,7 @@ import type { Client } from '../client/client.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { Informer } from '../client/informer.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
+import { aborted } from '../lib/linked-abort.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
 import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
@@ -326,11 +327,4 @@ function whyThere({ gang, scores = [] }: Placed): string {
 
 function bindFailure(node: string, error: Error, total: number): Explanation {
   return { reason: 'BindFailed', message: `it was to go to ${node}: ${error.message}`, total, rejected: [] };
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });
 }

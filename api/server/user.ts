@@ -44,6 +44,12 @@ export function serviceAccountUser(namespace: string, name: string): User {
   };
 }
 
+/** Undefined for a user name that is not of the form `system:serviceaccount:NAMESPACE:NAME`. */
+export function parseServiceAccountName(userName: string): { namespace: string; name: string } | undefined {
+  const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(userName) ?? [];
+  return namespace && name ? { namespace, name } : undefined;
+}
+
 const proxyUser = serviceAccountUser(ingressProxy.namespace, ingressProxy.name).name;
 
 /** The program that follows Ingresses for the proxies of the way in. */

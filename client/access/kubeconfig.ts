@@ -14,6 +14,7 @@ import { didYouMean } from '../../api/meta/field-path.ts';
 import { kubernetesYaml } from '../../api/meta/yaml-reading.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
+import { isJsonObject } from '../../lib/json.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { inClusterConfig } from './in-cluster-config.ts';
@@ -153,22 +154,18 @@ const lists = { clusters: 'cluster', users: 'user', contexts: 'context' } as con
 /** Checks as much as is needed so that nothing later trips over the shape. */
 function checked(file: unknown, path: string): Kubeconfig {
   const bad = (what: string): ApiError => new ApiError('BadRequest', `kubeconfig ${path}: ${what}`);
-  if (!isRecord(file)) throw bad('it must be a mapping with clusters, users and contexts');
+  if (!isJsonObject(file)) throw bad('it must be a mapping with clusters, users and contexts');
   if (file['kind'] !== undefined && file['kind'] !== 'Config') throw bad(`kind must be Config`);
   for (const [list, part] of Object.entries(lists)) {
     const entries = (file[list] ??= []);
     if (!Array.isArray(entries)) throw bad(`${list} must be a list`);
     entries.forEach((entry, position) => {
-      if (!isRecord(entry) || typeof entry['name'] !== 'string')
+      if (!isJsonObject(entry) || typeof entry['name'] !== 'string')
         throw bad(`${list}[${position}] needs a name`);
-      if (!isRecord((entry[part] ??= {}))) throw bad(`${list}[${position}].${part} must be a mapping`);
+      if (!isJsonObject((entry[part] ??= {}))) throw bad(`${list}[${position}].${part} must be a mapping`);
     });
   }
   return file as unknown as Kubeconfig;
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function withAbsolutePaths(file: Kubeconfig, directory: string): Kubeconfig {

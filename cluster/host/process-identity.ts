@@ -3,8 +3,8 @@
  * signalled by name, or without its start time being checked first.
  */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessIdentity {
   pid: number;
@@ -19,24 +19,13 @@ export function identify(pid: number): ProcessIdentity | undefined {
 }
 
 function linuxStartTime(pid: number): string | undefined {
-  const [state = 'X', ...fields] = statOf(pid);
-  return state === 'Z' || state === 'X' ? undefined : fields[18];
-}
-
-/** From its state on; nothing when there is no such process. */
-function statOf(pid: number): string[] {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    // The command name is in parentheses and may hold spaces; fields are counted after it.
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  } catch {
-    return [];
-  }
+  const stat = procStatSync(pid);
+  return stat?.state === 'Z' || stat?.state === 'X' ? undefined : stat?.startTicks;
 }
 
 /** Whether somebody has stopped it, as SIGSTOP does; never known but on Linux. */
 export function isFrozen({ pid }: ProcessIdentity): boolean {
-  return statOf(pid)[0] === 'T';
+  return procStatSync(pid)?.state === 'T';
 }
 
 function psStartTime(pid: number): string | undefined {

@@ -33,6 +33,7 @@ import type {
 import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
+import { readAll } from '../../lib/read-all.ts';
 
 /** With the server's inside, for our own tests. */
 export interface TestCluster extends PublicTestCluster {
@@ -118,7 +119,7 @@ class InProcessTransport implements Transport {
 
   async request(request: TransportRequest): Promise<TransportAnswer> {
     const { status, headers, body } = await this.#handle(request, new AbortController());
-    return { status, headers, body: Buffer.isBuffer(body) ? body : await gathered(body) };
+    return { status, headers, body: Buffer.isBuffer(body) ? body : await readAll(body) };
   }
 
   async stream(request: TransportRequest): Promise<TransportStream> {
@@ -151,10 +152,4 @@ async function* chunksOf(body: ApiResponse['body'], gone: AbortController): Asyn
   } finally {
     gone.abort();
   }
-}
-
-async function gathered(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
-  const all: Buffer[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return Buffer.concat(all);
 }

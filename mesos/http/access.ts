@@ -2,11 +2,11 @@
  * Who may call the master, which acts with the permissions of the user who started it. Without credentials it accepts only
  * that user's processes on this machine, and only under a loopback host name, which keeps out web pages in their browser.
  */
-import { createHash, timingSafeEqual } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { LocalCallers } from '../../client/transport/local-caller.ts';
 import { isLoopback } from '../../lib/ip-address.ts';
+import { isSameSecret } from '../../lib/same-secret.ts';
 import { type MesosRequest, Refusal } from './answer.ts';
 
 export interface ListenAddress {
@@ -65,19 +65,13 @@ function loggedIn(
   const [, principal = '', secret = ''] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
   const wanted = credentials.get(principal);
-  if (wanted !== undefined && isSame(secret, wanted)) return principal;
+  if (wanted !== undefined && isSameSecret(secret, wanted)) return principal;
   throw new Refusal(401, 'Unauthorized', { 'www-authenticate': 'Basic realm="mesos-master-scheduler"' });
 }
 
 function onlyHere({ host = '', origin }: MesosRequest['headers']): undefined {
   if (isLoopback(host) && origin === undefined) return undefined;
   throw new Refusal(403, 'only programs on this machine may speak to this master, and no pages of a browser');
-}
-
-/** Digests have one length, whatever the secrets have. */
-function isSame(given: string, wanted: string): boolean {
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-  return timingSafeEqual(digest(given), digest(wanted));
 }
 
 function fromLines(text: string): (string | undefined)[][] {

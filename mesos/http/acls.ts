@@ -1,6 +1,7 @@
 /** Which principals may use which roles, in Mesos' format of ACLs: the first rule that is about the request decides. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { isJsonObject } from '../../lib/json.ts';
 
 /** Whether a framework of this principal may have offers for the role. */
 export type RoleAccess = (principal: string | undefined, role: string) => boolean;
@@ -26,7 +27,7 @@ export function parseAcls(text: string): RoleAccess {
   if (!Array.isArray(written)) throw wrong('register_frameworks', 'want a list');
   const rules = written.map((rule, at): Rule => {
     const path = `register_frameworks[${at}]`;
-    if (!isRecord(rule)) throw wrong(path, 'want principals and roles');
+    if (!isJsonObject(rule)) throw wrong(path, 'want principals and roles');
     return {
       principals: entityOf(rule['principals'], `${path}.principals`),
       roles: entityOf(rule['roles'], `${path}.roles`),
@@ -45,15 +46,11 @@ function isAbout(entity: Entity, name: string): boolean {
 }
 
 function entityOf(given: unknown, path: string): Entity {
-  const { type, values } = isRecord(given) ? given : {};
+  const { type, values } = isJsonObject(given) ? given : {};
   if (values === undefined && (type === 'ANY' || type === 'NONE')) return type;
   const isList = Array.isArray(values) && values.every((value) => typeof value === 'string');
   if (isList && (type === undefined || type === 'SOME')) return values;
   throw wrong(path, 'want {"values": ["name", …]}, {"type": "ANY"} or {"type": "NONE"}');
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function readJson(text: string): Record<string, unknown> {
@@ -63,7 +60,7 @@ function readJson(text: string): Record<string, unknown> {
   } catch (error) {
     throw wrong('', messageOf(error));
   }
-  if (isRecord(given)) return given;
+  if (isJsonObject(given)) return given;
   throw wrong('', 'want an object with register_frameworks');
 }
 

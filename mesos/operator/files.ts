@@ -5,6 +5,7 @@
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
+import { readAll } from '../../lib/read-all.ts';
 import type { Cell } from '../master/cell.ts';
 import { stateOf, type TaskState } from './cell-state.ts';
 import type { MasterView } from './master-view.ts';
@@ -58,11 +59,11 @@ export async function partOfFile(
   const limitBytes = Math.min(Math.max(0, length), maxLength);
   // None would be no limit.
   if (limitBytes === 0) return Buffer.alloc(0);
-  return gathered(textOf(master, file, { offsetBytes: Math.max(0, offset), limitBytes }));
+  return readAll(textOf(master, file, { offsetBytes: Math.max(0, offset), limitBytes }));
 }
 
 export async function wholeFile(master: MasterView, path: string): Promise<Buffer> {
-  return gathered(textOf(master, fileAt(master, path), {}));
+  return readAll(textOf(master, fileAt(master, path), {}));
 }
 
 /** What was printed before is counted once: whoever follows a file asks again and again. */
@@ -103,12 +104,6 @@ function textOf(
 ): AsyncIterable<Buffer> {
   const query = { container: member.container, stream, ...part };
   return master.facts.client.stream(withQuery(objectPath(Task, object.metadata, 'log'), query));
-}
-
-async function gathered(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
-  const all: Buffer[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return Buffer.concat(all);
 }
 
 function partsOf(path: string): string[] {

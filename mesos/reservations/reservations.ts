@@ -5,7 +5,7 @@
  *   CREATE:  the claim, then the note that it is there       DESTROY: the claim goes, then the note
  */
 import { PersistentVolumeClaim, Reservation } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
@@ -74,7 +74,7 @@ export class Reservations {
     const { client, namespace } = this.#options;
     const key = { namespace, name: keptName({ agent, role }) };
     for (let tries = 1; ; tries++) {
-      const before = await client.get(Reservation, key).catch(absent);
+      const before = await client.get(Reservation, key).catch(undefinedIfNotFound);
       const sum = { ...(before && keptIn(before)?.room) };
       addAmounts(sum, change);
       const room = Object.fromEntries(Object.entries(sum).filter(([, amount]) => amount > 0));
@@ -115,9 +115,9 @@ export class Reservations {
     if (!volume) return;
     const draft = claimDraft(volume, { agent, namespace });
     const key = { namespace, name: draft.metadata.name ?? '' };
-    if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(absent));
+    if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(undefinedIfNotFound));
     const isMade = await this.#soon(async () => {
-      const before = await client.get(PersistentVolumeClaim, key).catch(absent);
+      const before = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
       // The one before it, of the same id, may still be in removal.
       if (before) return before.metadata.deletionTimestamp === undefined;
       await client.create(PersistentVolumeClaim, draft);
@@ -136,10 +136,6 @@ export class Reservations {
     }
     return true;
   }
-}
-
-function absent(error: unknown): undefined {
-  if (!hasReason(error, 'NotFound')) throw error;
 }
 
 /** For a merge: each name, with nothing. */

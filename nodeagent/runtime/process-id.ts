@@ -1,5 +1,5 @@
 /** Processes told apart for certain: a pid alone may be somebody else's by now, pid and start time may not. */
-import { readFileSync } from 'node:fs';
+import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessId {
   pid: number;
@@ -32,18 +32,7 @@ export function signalProcess(pid: number, signal: string): void {
   }
 }
 
-/** Synchronous: it is the kernel's memory, and waiting in line for a thread costs several times the reading. */
 function startTicksOf(pid: number): string | undefined {
-  const text = readStat(pid);
-  // The name, in parentheses, may hold anything: fields are counted from its end.
-  const fields = text?.slice(text.lastIndexOf(')') + 2).split(' ');
-  return fields === undefined || fields[0] === 'Z' ? undefined : fields[19];
-}
-
-function readStat(pid: number): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/stat`, 'utf8');
-  } catch {
-    return undefined;
-  }
+  const stat = procStatSync(pid);
+  return stat?.state === 'Z' ? undefined : stat?.startTicks;
 }

@@ -2,7 +2,8 @@
  * All processes of one session (setsid): a command and what it started, unless that has left on purpose.
  * Sessions are only ever signalled by the pid of their leader and its start time.
  */
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
+import { procStat } from '../../lib/proc-stat.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
 
 /** One that is killed may have started another since it was listed; one in the kernel's hands dies when it may. */
@@ -26,8 +27,6 @@ async function membersOf(session: number): Promise<number[]> {
 }
 
 async function sessionOf(pid: number): Promise<number | undefined> {
-  const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  // After the name, which may hold anything: state, parent, group, session.
-  const [state, , , session] = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  return session === undefined || state === 'Z' ? undefined : Number(session);
+  const stat = await procStat(pid);
+  return stat?.state === 'Z' ? undefined : stat?.session;
 }

@@ -1,6 +1,7 @@
 /** GET /metrics: how the agent itself is doing, with kubelet's names beside its own. Pure but for its own process. */
+
+import { joinMetrics, metric } from '../../lib/prometheus-text.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
-import { metric, textOf } from './prometheus-text.ts';
 
 export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): string {
   const containers = records.flatMap((record) => record.containers);
@@ -14,7 +15,7 @@ export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): 
   const starts = containers.reduce((sum, container) => sum + container.starts, 0);
   const { user, system } = process.cpuUsage();
   const one = (value: number) => [[{}, value]] as const;
-  return textOf(
+  return joinMetrics(
     metric('gantry_agent_tasks', 'gauge', one(records.length)),
     metric('gantry_agent_containers_running', 'gauge', one(running)),
     metric('gantry_agent_container_restarts', 'gauge', one(restarts)),

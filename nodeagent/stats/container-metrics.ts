@@ -2,8 +2,9 @@
  * GET /metrics/cadvisor: what containers use, with the names and labels of cAdvisor, which dashboards made for
  * Kubernetes ask for. `container=""` is a whole task, `id="/"` the node. Pure.
  */
+
+import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
-import { type Labels, metric, textOf } from './prometheus-text.ts';
 import type { ContainerUsage, NodeUsage, TaskUsage } from './usage-sampler.ts';
 
 export interface Machine {
@@ -39,7 +40,7 @@ export function containerMetrics(
     ...tasks.map((task) => ({ labels: labelsOf(task), usage: task.measured.usage })),
     ...containers.map(({ labels, measured }) => ({ labels, usage: measured.usage })),
   ];
-  return textOf(
+  return joinMetrics(
     ...perGroup.map(([name, type, read]) =>
       metric(
         name,

@@ -1,6 +1,7 @@
 /** The processes of the machine, as far as they are needed to tell what a group of them uses. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
+import { procStatSync } from '../../lib/proc-stat.ts';
 import { readIfThere } from '../cgroup/group-files.ts';
 import { toolEnvironment } from '../command.ts';
 
@@ -28,15 +29,12 @@ export function processTable(): ProcessRow[] {
 
 /** Nothing for one that is gone by now. */
 function fromProc(pid: string): ProcessRow[] {
-  const stat = readIfThere(`/proc/${pid}/stat`);
-  // After the name, which may hold anything: state, parent, group; utime, stime, cutime and cstime are the 14th to 17th.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const ticks = fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0);
-  if (stat === '') return [];
+  const stat = procStatSync(Number(pid));
+  if (!stat) return [];
   const kilobytes = /^VmRSS:\s+(\d+)/m.exec(readIfThere(`/proc/${pid}/status`))?.[1];
   const memoryBytes = Number(kilobytes ?? 0) * 1024;
-  const [, parent, group] = fields.map(Number) as [number, number, number];
-  return [{ pid: Number(pid), parent, group, cpuNanos: ticks * nanosPerTick, memoryBytes }];
+  const { parent, group, cpuTicks } = stat;
+  return [{ pid: Number(pid), parent, group, cpuNanos: cpuTicks * nanosPerTick, memoryBytes }];
 }
 
 /** macOS tells the time as `12:03.45`, hours and days in front where there are any. */

@@ -1,5 +1,5 @@
 /** GET /metrics/resource: kubelet's resource metrics as Prometheus text; a pod is a task. Pure. */
-import { type Labels, metric, textOf } from './prometheus-text.ts';
+import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
 import type { NodeUsage, TaskUsage } from './usage-sampler.ts';
 import type { Measured } from './usage-window.ts';
 
@@ -13,7 +13,7 @@ export function resourceMetrics(node: NodeUsage | undefined, tasks: readonly Tas
   const containers = tasks.flatMap((task) =>
     task.containers.map((each) => ({ labels: { container: each.name, ...podLabels(task) }, ...each })),
   );
-  return textOf(
+  return joinMetrics(
     cpu('container', containers),
     memory('container', containers),
     metric(
@@ -34,7 +34,7 @@ function podLabels({ record }: TaskUsage): Labels {
   return { namespace, pod: name };
 }
 
-function cpu(of: string, rows: readonly Row[]): string[] {
+function cpu(of: string, rows: readonly Row[]): string {
   return metric(
     `${of}_cpu_usage_seconds_total`,
     'counter',
@@ -42,7 +42,7 @@ function cpu(of: string, rows: readonly Row[]): string[] {
   );
 }
 
-function memory(of: string, rows: readonly Row[]): string[] {
+function memory(of: string, rows: readonly Row[]): string {
   return metric(
     `${of}_memory_working_set_bytes`,
     'gauge',

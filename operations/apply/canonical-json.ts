@@ -1,4 +1,5 @@
 /** JSON whose text depends on its content alone: keys sorted, as Go's encoder (kubectl) writes maps. */
+import { isJsonObject } from '../../lib/json.ts';
 
 export type Json = Record<string, unknown>;
 
@@ -18,14 +19,10 @@ export function canonicalJson(value: unknown): string {
 /** The same value, the keys of every object in order. */
 export function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
-  if (!isMap(value)) return value;
+  if (!isJsonObject(value)) return value;
   const result: Json = {};
   for (const key of Object.keys(value).sort()) setValue(result, key, sorted(value[key]));
   return result;
-}
-
-export function isMap(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** Also for a key called `__proto__`. */

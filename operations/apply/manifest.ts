@@ -4,6 +4,7 @@
  */
 import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar } from 'yaml';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { isJsonObject } from '../../lib/json.ts';
 import { type SourceDocument as Origin, placeOf, plainValue, readDocuments } from './documents.ts';
 import { metadataFields, withTexts } from './meant-texts.ts';
 import { errorAt, type Place } from './source-text.ts';
@@ -36,7 +37,7 @@ interface Context {
 
 function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: Context): Manifest[] {
   const place = (field: string): Place => placeOfPath(origin, [...prefix, ...fieldSegments(field)]);
-  if (!isObject(value)) throw errorAt(place(''), 'want an object with apiVersion, kind and metadata');
+  if (!isJsonObject(value)) throw errorAt(place(''), 'want an object with apiVersion, kind and metadata');
   const given = value['kind'] === undefined ? { ...type, ...value } : value;
   for (const field of ['apiVersion', 'kind']) {
     const word = given[field];
@@ -59,7 +60,7 @@ function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: 
 
 /** `List`, `ConfigMapList`: but an object of a kind that is only called so has a name. */
 function isList({ kind, metadata }: Record<string, unknown>): boolean {
-  return String(kind).endsWith('List') && !(isObject(metadata) && metadata['name']);
+  return String(kind).endsWith('List') && !(isJsonObject(metadata) && metadata['name']);
 }
 
 function checkMetadata(
@@ -68,7 +69,7 @@ function checkMetadata(
 ): void {
   if (metadata === undefined || metadata === null)
     throw errorAt(place('metadata'), 'metadata.name is missing');
-  if (!isObject(metadata)) throw errorAt(place('metadata'), 'metadata must be an object');
+  if (!isJsonObject(metadata)) throw errorAt(place('metadata'), 'metadata must be an object');
   for (const field of ['name', 'generateName', 'namespace']) {
     const word = metadata[field];
     if (word === undefined || word === null || typeof word === 'string') continue;
@@ -124,8 +125,4 @@ function childOf(node: unknown, segment: string): Found | undefined {
   }
   const item = isSeq(node) ? node.items[Number(segment)] : undefined;
   return isNode(item) ? { mark: item, value: item } : undefined;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -4,8 +4,9 @@
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { isJsonObject } from '../../lib/json.ts';
 import { autoscalersOf } from '../jobs/autoscalers.ts';
-import { isMap, type Json } from './canonical-json.ts';
+import type { Json } from './canonical-json.ts';
 import type { WantedObject } from './manifest-objects.ts';
 import { lastAppliedOf } from './three-way-merge.ts';
 
@@ -37,5 +38,5 @@ export async function sparingReplicas(
 }
 
 function replicasOf({ spec }: { spec?: unknown } = {}): unknown {
-  return isMap(spec) ? spec['replicas'] : undefined;
+  return isJsonObject(spec) ? spec['replicas'] : undefined;
 }

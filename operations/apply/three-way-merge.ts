@@ -5,7 +5,8 @@
  * (apimachinery, jsonmergepatch.CreateThreeWayJSONMergePatch), so the two can take turns on one object.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { canonicalJson, isMap, type Json, sameJson, setValue } from './canonical-json.ts';
+import { isJsonObject } from '../../lib/json.ts';
+import { canonicalJson, type Json, sameJson, setValue } from './canonical-json.ts';
 
 export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration';
 
@@ -33,7 +34,7 @@ export function lastAppliedOf(live: AnyObject): Json | undefined {
   if (text === undefined) return undefined;
   try {
     const value: unknown = JSON.parse(text);
-    return isMap(value) ? value : undefined;
+    return isJsonObject(value) ? value : undefined;
   } catch {
     return undefined;
   }
@@ -45,11 +46,11 @@ function additions(current: Json, wanted: Json): Json {
   for (const [key, value] of Object.entries(wanted)) {
     const there = ownValue(current, key);
     if (value === null) continue;
-    if (isMap(value) && isMap(there)) {
+    if (isJsonObject(value) && isJsonObject(there)) {
       const inner = additions(there, value);
       if (Object.keys(inner).length > 0) setValue(patch, key, inner);
     } else if (!sameJson(value, there)) {
-      setValue(patch, key, isMap(value) ? withoutNulls(value) : value);
+      setValue(patch, key, isJsonObject(value) ? withoutNulls(value) : value);
     }
   }
   return patch;
@@ -64,7 +65,7 @@ function deletions(lastApplied: Json, wanted: Json, current: Json): Json {
     if (there === undefined) continue;
     if (next === undefined || next === null) {
       setValue(patch, key, null);
-    } else if (isMap(value) && isMap(next) && isMap(there)) {
+    } else if (isJsonObject(value) && isJsonObject(next) && isJsonObject(there)) {
       const inner = deletions(value, next, there);
       if (Object.keys(inner).length > 0) setValue(patch, key, inner);
     }
@@ -77,7 +78,7 @@ export function merged(left: Json, right: Json): Json {
   const result: Json = { ...left };
   for (const [key, value] of Object.entries(right)) {
     const there = ownValue(result, key);
-    setValue(result, key, isMap(there) && isMap(value) ? merged(there, value) : value);
+    setValue(result, key, isJsonObject(there) && isJsonObject(value) ? merged(there, value) : value);
   }
   return result;
 }
@@ -86,7 +87,7 @@ export function merged(left: Json, right: Json): Json {
 function withoutNulls(value: Json): Json {
   const result: Json = {};
   for (const [key, item] of Object.entries(value)) {
-    if (item !== null) setValue(result, key, isMap(item) ? withoutNulls(item) : item);
+    if (item !== null) setValue(result, key, isJsonObject(item) ? withoutNulls(item) : item);
   }
   return result;
 }

@@ -1,7 +1,8 @@
 /** What people changed between two versions of an object, field by field. Pure. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { canonicalJson, isMap, type Json } from '../apply/canonical-json.ts';
+import { isJsonObject } from '../../lib/json.ts';
+import { canonicalJson, type Json } from '../apply/canonical-json.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
 import { withSettingsApart } from '../jobs/job-settings.ts';
 import { secretSizes } from './secret-sizes.ts';
@@ -27,7 +28,7 @@ function contentOf({ status: _status, metadata, ...rest }: AnyObject): Json {
 
 function differences(before: unknown, after: unknown, path: string): Change[] {
   if (canonicalJson(before) === canonicalJson(after)) return [];
-  if (isMap(before) && isMap(after)) {
+  if (isJsonObject(before) && isJsonObject(after)) {
     const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
     return [...keys].flatMap((key) =>
       differences(before[key], after[key], path === '' ? key : `${path}.${key}`),

@@ -4,6 +4,7 @@
  * the outer structure; `allOf`, `anyOf`, `oneOf` and `not` only add conditions about fields that stand there.
  */
 import { RE2JS } from '@bufbuild/re2';
+import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { didYouMean } from '../../meta/field-path.ts';
 
@@ -132,7 +133,7 @@ export function schemaCauses(schema: unknown, path: string): Cause[] {
   const report: Report = (field, message, reason = 'FieldValueInvalid') => {
     if (causes.length < maxCauses) causes.push({ field, message, reason });
   };
-  if (!isObject(schema)) report(path, 'schemas are required', 'FieldValueRequired');
+  if (!isJsonObject(schema)) report(path, 'schemas are required', 'FieldValueRequired');
   else {
     if (schema['type'] !== 'object') report(`${path}.type`, 'must be object at the root');
     checkRootMetadata(schema, path, report);
@@ -149,13 +150,9 @@ interface Place {
   report: Report;
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 function checkRootMetadata(schema: Record<string, unknown>, path: string, report: Report): void {
   const { metadata } = (schema['properties'] ?? {}) as Record<string, unknown>;
-  if (!isObject(metadata)) return;
+  if (!isJsonObject(metadata)) return;
   if (metadata['type'] !== 'object') report(`${path}.properties[metadata].type`, 'must be object');
   for (const name of Object.keys((metadata['properties'] ?? {}) as object)) {
     if (name !== 'name' && name !== 'generateName')
@@ -193,7 +190,7 @@ function checkStructure(schema: CustomSchema, place: Place): void {
 
 /** False when the node is not worth a further look. */
 function checkKeywords(schema: unknown, known: ReadonlySet<string>, { path, depth, report }: Place): boolean {
-  if (!isObject(schema)) report(path, 'must be an object');
+  if (!isJsonObject(schema)) report(path, 'must be an object');
   else if (depth > maxDepth) report(path, `may not be nested deeper than ${maxDepth}`);
   else {
     const keywords = Object.entries(schema);
@@ -239,7 +236,7 @@ function checkShape(schema: CustomSchema, { path, report }: Place): void {
 function fits(value: unknown, { type, nullable }: CustomSchema): boolean {
   if (value === null) return nullable === true || type === undefined;
   if (type === 'array') return Array.isArray(value);
-  if (type === 'object') return isObject(value);
+  if (type === 'object') return isJsonObject(value);
   if (type === 'integer') return Number.isInteger(value);
   return type === undefined || typeof value === type;
 }
@@ -312,7 +309,7 @@ function checkChildren(
 ): void {
   const { path } = place;
   const depth = place.depth + 1;
-  if (isObject(properties)) {
+  if (isJsonObject(properties)) {
     for (const [name, member] of Object.entries(properties))
       check(member as CustomSchema, { ...place, path: `${path}.properties[${name}]`, depth });
   }
@@ -368,7 +365,7 @@ function checkCondition(condition: CustomSchema, structure: CustomSchema, place:
 }
 
 function structureOfOthers({ additionalProperties, ...structure }: CustomSchema): CustomSchema | undefined {
-  if (isObject(additionalProperties)) return additionalProperties as CustomSchema;
+  if (isJsonObject(additionalProperties)) return additionalProperties as CustomSchema;
   return structure['x-kubernetes-preserve-unknown-fields'] === true ? {} : undefined;
 }
 

@@ -3,12 +3,13 @@
  * lists whose items have names are told apart item by item.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { isJsonObject } from '../../../lib/json.ts';
 
 type Json = Record<string, unknown>;
 
 /** Undefined when both say the same. `withDifference(base, differenceOf(base, wanted))` is `wanted`. */
 export function differenceOf(base: unknown, wanted: unknown): unknown {
-  if (isObject(base) && isObject(wanted)) return objectDifference(base, wanted);
+  if (isJsonObject(base) && isJsonObject(wanted)) return objectDifference(base, wanted);
   if (Array.isArray(base) && Array.isArray(wanted)) {
     const names = namesOf(base);
     if (names && sameNames(names, namesOf(wanted))) return objectDifference(byName(base), byName(wanted));
@@ -27,14 +28,14 @@ function objectDifference(base: Json, wanted: Json): Json | undefined {
 }
 
 export function withDifference(base: unknown, patch: unknown): unknown {
-  if (!isObject(patch)) return patch ?? base;
+  if (!isJsonObject(patch)) return patch ?? base;
   if (Array.isArray(base)) {
     return base.map((item) => {
-      const change = isObject(item) ? patch[String(item['name'])] : undefined;
+      const change = isJsonObject(item) ? patch[String(item['name'])] : undefined;
       return change === undefined ? item : withDifference(item, change);
     });
   }
-  if (!isObject(base)) return patch;
+  if (!isJsonObject(base)) return patch;
   const result: Json = { ...base };
   for (const [field, change] of Object.entries(patch)) {
     if (change === null) delete result[field];
@@ -43,14 +44,10 @@ export function withDifference(base: unknown, patch: unknown): unknown {
   return result;
 }
 
-function isObject(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 /** Of a list whose items all have names of their own. */
 function namesOf(list: readonly unknown[]): string[] | undefined {
   const names = list.flatMap((item) =>
-    isObject(item) && typeof item['name'] === 'string' ? [item['name']] : [],
+    isJsonObject(item) && typeof item['name'] === 'string' ? [item['name']] : [],
   );
   return names.length === list.length && new Set(names).size === names.length ? names : undefined;
 }

@@ -4,13 +4,13 @@
  */
 import { Type } from 'typebox';
 import { messageOf } from '../../../lib/errors.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { closedObject, flag, oneOf, optional, text } from '../../kinds/shapes.ts';
 import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { RequestPath, ResourcePath } from '../http/request-path.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { compileSchema } from '../schema/schema.ts';
 import type { User } from '../user.ts';
 

@@ -6,6 +6,7 @@
  */
 
 import type { Clock } from '../../../lib/clock.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import { decodeJson } from '../http/decode-body.ts';
@@ -13,7 +14,6 @@ import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import type { RequestPath } from '../http/request-path.ts';
 import { onResponseEnd } from '../http/response-end.ts';
 import { decodeProtobuf, protobufMediaType } from '../protobuf/protobuf-body.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { anonymousUser, type User } from '../user.ts';
 import type { AuditLog, AuditNotes, AuditRecord } from './audit.ts';
 import {

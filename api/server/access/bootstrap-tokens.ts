@@ -1,6 +1,6 @@
 /** Who comes with a bootstrap token: a machine that is about to become one of the cluster's. */
-import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
+import { isSameSecret } from '../../../lib/same-secret.ts';
 import {
   bootstrapSecretName,
   hasEnded,
@@ -24,17 +24,12 @@ export function bootstrapUser(
     .kind(names.Secret)
     .get(`${systemNamespace}/${bootstrapSecretName(given.id)}`)
     ?.fact(tokenIn);
-  if (!stored || !isSame(stored.secret, given.secret) || hasEnded(stored, clock.now())) return undefined;
+  if (!stored || !isSameSecret(stored.secret, given.secret) || hasEnded(stored, clock.now()))
+    return undefined;
   if (stored.groups.length === 0) return undefined;
   return { name: `system:bootstrap:${given.id}`, groups: [...stored.groups, groupNames.authenticated] };
 }
 
 function tokenIn(secret: AnyObject): StoredToken | undefined {
   return secret.metadata.deletionTimestamp === undefined ? storedToken(secret) : undefined;
-}
-
-/** In the same time, however much of it is right. */
-function isSame(left: string, right: string): boolean {
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-  return timingSafeEqual(digest(left), digest(right));
 }

@@ -3,7 +3,13 @@
  * group, uid and extra value, as in Kubernetes. What cannot be honoured is refused: to ignore it would let the real user act in its place.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import { anonymousUser, groupNames, serviceAccountUser, type User } from '../user.ts';
+import {
+  anonymousUser,
+  groupNames,
+  parseServiceAccountName,
+  serviceAccountUser,
+  type User,
+} from '../user.ts';
 import { requireAuthorized } from './authorize.ts';
 import type { Grants } from './grants.ts';
 
@@ -29,11 +35,8 @@ export function actingUser(
       .filter((wish) => wish.startsWith(extraPrefix))
       .map((wish) => [keyOf(wish.slice(extraPrefix.length)), listOf(headers[wish])]),
   );
-  const account = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(name);
-  const [, namespace = '', accountName = ''] = account ?? [];
-  const who = account
-    ? { resource: 'serviceaccounts', namespace, name: accountName }
-    : { resource: 'users', name };
+  const account = parseServiceAccountName(name);
+  const who = account ? { resource: 'serviceaccounts', ...account } : { resource: 'users', name };
   const taken = [
     who,
     ...groups.map((group) => ({ resource: 'groups', name: group })),
@@ -44,7 +47,9 @@ export function actingUser(
   ];
   for (const each of taken)
     requireAuthorized({ user: caller, verb: 'impersonate', group: '', ...each }, grants);
-  const named = account ? serviceAccountUser(namespace, accountName).groups : [groupNames.authenticated];
+  const named = account
+    ? serviceAccountUser(account.namespace, account.name).groups
+    : [groupNames.authenticated];
   const implied = name === anonymousUser.name ? anonymousUser.groups : named;
   return {
     name,

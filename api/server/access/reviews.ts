@@ -3,8 +3,9 @@
  * the same table that decides (`kubectl auth can-i`, `auth can-i --list`, `auth whoami`); and the same of others, for
  * programs that have the cluster decide who may use them. Nothing is stored.
  */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import type { User } from '../user.ts';
 import type { Authenticator, Credentials } from './authenticate.ts';
 import { authorize, commonPaths, type Decision, rulesFor } from './authorize.ts';

@@ -6,9 +6,9 @@
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { createTokenKey } from './pki.ts';

@@ -1,23 +1,17 @@
 /** Classifies users for the limits on requests and storage: administrator, system component, or tenant. */
 import { systemNamespace } from '../../kinds/names.ts';
-import { componentNames, nodeNameOf, type User } from '../user.ts';
+import { componentNames, nodeNameOf, parseServiceAccountName, type User } from '../user.ts';
 import { authorize } from './authorize.ts';
 import type { Grants } from './grants.ts';
 
-const accountPrefix = 'system:serviceaccount:';
 const components: readonly string[] = Object.values(componentNames);
-
-function accountNamespaceOf({ name }: User): string | undefined {
-  if (!name.startsWith(accountPrefix)) return undefined;
-  return name.slice(accountPrefix.length, name.indexOf(':', accountPrefix.length));
-}
 
 /** Node agents, the control plane, and add-ons that run under a service account of kube-system. */
 export function isSystemComponent(user: User): boolean {
   return (
     components.includes(user.name) ||
     nodeNameOf(user) !== undefined ||
-    accountNamespaceOf(user) === systemNamespace
+    parseServiceAccountName(user.name)?.namespace === systemNamespace
   );
 }
 
@@ -28,6 +22,6 @@ export function isClusterAdmin(user: User, grants: Pick<Grants, 'of'>): boolean 
 
 /** Whose share a request counts against. A team can create any number of service accounts, so they count as one. */
 export function tenantOf(user: User): string {
-  const namespace = accountNamespaceOf(user);
+  const namespace = parseServiceAccountName(user.name)?.namespace;
   return namespace === undefined ? `user "${user.name}"` : `service accounts of namespace "${namespace}"`;
 }

@@ -1,13 +1,13 @@
 /** Objects of a custom kind from one version to another, by the webhook that its definition names. */
 
 import { messageOf } from '../../../lib/errors.ts';
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import type { Random } from '../../../lib/random.ts';
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import type { ConversionWebhook } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { newUid } from '../objects/object-lifecycle.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import type { ExtensionClient } from './extension-client.ts';
 
 const patienceMs = 30_000;

@@ -1,6 +1,7 @@
 /** What an aggregated server says that it serves, for the discovery of this one. */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import type { ForeignResource } from '../discovery/discovery.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 
 export type ResourceList = readonly JsonObject[];
 

@@ -2,11 +2,13 @@
  * The configuration somebody applies, as the merge wants it: quantities canonical, nulls gone, lists that are
  * merged by key free of items that cannot be told apart. Defaults are not filled in: they would be claimed.
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { canonicalForm } from '../../meta/quantity.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
-import { isJsonObject, isQuantitySchema, type JsonSchema, memberSchema } from '../schema/json-schema.ts';
+import { isQuantitySchema, type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 import { pathsOf } from './field-set.ts';
 import { branchFor, elementNamer, mapKeysOf, shapeOf } from './schema-walk.ts';
 

@@ -2,8 +2,10 @@
  * The way from client-side to server-side apply: what kubectl applied last, kept in an annotation, is kubectl's
  * own. Fields that still are as it left them do not conflict when kubectl applies them on the server.
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { isJsonObject, type JsonSchema } from '../schema/json-schema.ts';
+import type { JsonSchema } from '../schema/json-schema.ts';
 import { changedFields, fieldsOf, fieldsWithin } from './extract.ts';
 import { difference, type FieldSet, noFields } from './field-set.ts';
 import { wholeView } from './tracked-view.ts';

@@ -2,9 +2,10 @@
  * metadata.managedFields: who owns which fields, as entries of Kubernetes' form. One entry per manager,
  * operation and subresource; those of updates also per apiVersion.
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { ManagedFieldsEntry } from '../../meta/object-meta.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { type FieldSet, inOrder, isEmptySet, isFieldSet, noFields, union } from './field-set.ts';
 
 export interface Manager {

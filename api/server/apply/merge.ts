@@ -3,7 +3,9 @@
  * it. Keyed lists and sets are merged item by item; everything else that is not an object is replaced.
  * Neither function changes its arguments.
  */
-import { isJsonObject, type JsonSchema, memberSchema } from '../schema/json-schema.ts';
+
+import { isJsonObject } from '../../../lib/json.ts';
+import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 import { type FieldSet, hasSelf, noFields } from './field-set.ts';
 import { branchFor, type Child, childrenOf, elementNamer, shapeOf } from './schema-walk.ts';
 

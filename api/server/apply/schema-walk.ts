@@ -4,8 +4,9 @@
  * set. Where there is no schema, objects are divided and lists are not.
  */
 
+import { isJsonObject } from '../../../lib/json.ts';
 import { sameJson } from '../objects/object-bytes.ts';
-import { isJsonObject, type JsonSchema, memberSchema } from '../schema/json-schema.ts';
+import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 
 /** `leaf`: one field, whatever is inside. */
 export type Shape = 'leaf' | 'object' | 'keyed list' | 'set';

@@ -3,10 +3,11 @@
  * version, version 2 in one document for kubectl 1.27 and 1.28. Derived from the kinds' own schemas.
  */
 import { createHash } from 'node:crypto';
+import { isJsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import { gantryVersion } from '../../kinds/version.ts';
-import { isJsonObject, isQuantitySchema, type JsonSchema, mapSchema } from '../schema/json-schema.ts';
+import { isQuantitySchema, type JsonSchema, mapSchema } from '../schema/json-schema.ts';
 import { openApiPaths } from './openapi-paths.ts';
 
 const objectMetaName = 'io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta';

@@ -1,10 +1,11 @@
 /** Query parameters, read once and strictly: a value that means nothing is an error, never a default. */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { badParameter, flagOf, numberOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
 import type { DeleteOptions } from '../objects/object-lifecycle.ts';
 import type { FieldValidation } from '../objects/object-validation.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 
 export interface WriteParameters {
   dryRun: boolean;

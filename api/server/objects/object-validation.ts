@@ -3,12 +3,12 @@
  * its kind. The order matters: rules of a kind may trust that the schema holds.
  */
 
+import { isJsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import type { UnknownField } from '../schema/unknown-fields.ts';
 import type { ServedKind } from './kind-table.ts';
 import { validateMetadata } from './metadata-validation.ts';

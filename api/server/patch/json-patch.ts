@@ -4,9 +4,10 @@
  * Invariant: the time taken is bounded by the limits below, whatever the operations are. Pointers reach own
  * members of plain objects and items of lists, nothing else.
  */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { maxDepth } from '../http/decode-body.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 
 /** Kubernetes' limit. */
 const maxOperations = 10_000;

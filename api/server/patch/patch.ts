@@ -2,6 +2,8 @@
  * Patches: merge (RFC 7386), JSON patch (RFC 6902), and, for all but custom kinds, Kubernetes' strategic
  * merge. The result is an object like any other: it is decoded, defaulted and validated afterwards.
  */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
@@ -9,7 +11,6 @@ import { fieldPath } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireBoundedDepth } from '../http/decode-body.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import { mergeKeysOf, takesStrategicPatch } from '../schema/merge-keys.ts';
 import { applyOperations, OperationFailure, requireOperations } from './json-patch.ts';
 import { strategicPatch } from './strategic-patch.ts';

@@ -3,8 +3,9 @@
  * directives `$patch`, `$retainKeys`, `$setElementOrder/<list>` and `$deleteFromPrimitiveList/<list>`.
  * Source: sig-api-machinery's strategic-merge-patch.md and apimachinery's strategicpatch. Pure: nothing given is changed.
  */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import { type MergeKeys, replaced } from '../schema/merge-keys.ts';
 
 const directive = '$patch';

@@ -6,11 +6,12 @@
  * A body is `k8s\0` and a runtime.Unknown around the object. What is in the messages says protobuf-messages.ts.
  * A field it does not have is refused: an object is read as it was sent, or not at all.
  */
+
+import type { JsonObject } from '../../../lib/json.ts';
 import { kindMessages } from '../../kinds/protobuf/message-shape.ts';
 import { type FieldRule, readMessages, type ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { microTimestamp, timestamp } from '../../meta/object-meta.ts';
-import type { JsonObject } from '../schema/json-schema.ts';
 import { type ReadField, readMessage } from './protobuf.ts';
 import { protobufMessages } from './protobuf-messages.ts';
 

@@ -2,8 +2,10 @@
  * Fields of built-in kinds that say the same when they are empty as when they are absent. Typed clients, such as Go's,
  * leave them out of an object that they write back whole: they stay as they were, so that nothing has changed.
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { absentMeans } from '../../kinds/shapes.ts';
-import { isJsonObject, type JsonSchema } from './json-schema.ts';
+import type { JsonSchema } from './json-schema.ts';
 
 /** Puts into `next`, in place, the empty fields of `old` that it does not have. */
 export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown): void {

@@ -1,4 +1,6 @@
 /** JSON Schema, as far as kinds use it (TypeBox makes it, custom kinds bring it as OpenAPI), and how to ask it things. */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import type { absentMeans } from '../../kinds/shapes.ts';
 
 export interface JsonSchema {
@@ -14,12 +16,6 @@ export interface JsonSchema {
   anyOf?: readonly JsonSchema[];
   [absentMeans]?: 'empty' | 'other';
   [keyword: string]: unknown;
-}
-
-export type JsonObject = Record<string, unknown>;
-
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** A copy of a JSON value; for small objects several times faster than structuredClone. */

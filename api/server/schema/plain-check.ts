@@ -5,8 +5,9 @@
  * Invariant: what is plainly valid is valid to ajv as well. All else may be valid or not, and ajv has to say.
  */
 import { RE2JS } from '@bufbuild/re2';
+import { isJsonObject } from '../../../lib/json.ts';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
-import { isJsonObject, isQuantitySchema, type JsonSchema, oncePerSchema } from './json-schema.ts';
+import { isQuantitySchema, type JsonSchema, oncePerSchema } from './json-schema.ts';
 
 type Check = (value: unknown) => boolean;
 

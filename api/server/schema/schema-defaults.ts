@@ -3,15 +3,15 @@
  * becomes absent (Kubernetes' reading of it), quantities become canonical text.
  * Whatever has the wrong type is left as it is, for validation to name.
  */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { canonicalForm } from '../../meta/quantity.ts';
 import { isAbsentWhenEmpty } from './empty-fields.ts';
 import {
   acceptsNull,
   copyOf,
-  isJsonObject,
   isPlainScalar,
   isQuantitySchema,
-  type JsonObject,
   type JsonSchema,
   oncePerSchema,
 } from './json-schema.ts';

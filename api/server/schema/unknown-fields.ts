@@ -1,12 +1,8 @@
 /** Fields a schema does not know: found with their paths and the name that was probably meant, or dropped. */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { didYouMean } from '../../meta/field-path.ts';
-import {
-  isJsonObject,
-  type JsonObject,
-  type JsonSchema,
-  memberSchema,
-  oncePerSchema,
-} from './json-schema.ts';
+import { type JsonSchema, memberSchema, oncePerSchema } from './json-schema.ts';
 
 export interface UnknownField {
   /** `spec.template.imagge` */

@@ -1,8 +1,10 @@
 /** `GET /metrics/state`: all families, in Prometheus' text format, written while others get their turn. */
+
+import { metricHeader } from '../../../lib/prometheus-text.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
-import { type Family, headOf, linesOf } from './family.ts';
+import { type Family, linesOf } from './family.ts';
 import { nodeFamilies } from './node-families.ts';
 import {
   claimFamilies,
@@ -72,6 +74,6 @@ export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGener
       if (++count % objectsAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     for (const [at, family] of families.entries())
-      if (texts[at]) yield Buffer.from(headOf(family) + texts[at]);
+      if (texts[at]) yield Buffer.from(metricHeader(family.name, family.type, family.help) + texts[at]);
   }
 }

@@ -2,10 +2,11 @@
  * Metrics that follow from objects: families of series, each read from one object after another. Names and labels are those of
  * kube-state-metrics where it has the same thing, so that published dashboards and alerts find what they ask for.
  */
+
+import { type Labels, type MetricType, sampleLine } from '../../../lib/prometheus-text.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import type { OwnerReference } from '../../meta/object-meta.ts';
 
-type Labels = Readonly<Record<string, string | number | undefined>>;
 /** Undefined, as false and no time at all: the series is not there. */
 type Value = number | boolean | undefined;
 export type Sample = readonly [labels: Labels, value: Value];
@@ -13,7 +14,7 @@ export type Sample = readonly [labels: Labels, value: Value];
 export interface Family<T> {
   name: string;
   help: string;
-  type: 'gauge' | 'counter';
+  type: MetricType;
   /** The labels that all series of an object have come with it. */
   read: (object: T) => Iterable<Sample>;
 }
@@ -32,25 +33,9 @@ export function linesOf<T>({ name, read }: Family<T>, object: T, common: Labels)
   let lines = '';
   for (const [labels, value] of read(object)) {
     if (value === undefined || Number.isNaN(value)) continue;
-    lines += `${name}{${labelText({ ...common, ...labels })}} ${Number(value)}\n`;
+    lines += sampleLine(name, { ...common, ...labels }, Number(value));
   }
   return lines;
-}
-
-export function headOf({ name, help, type }: Pick<Family<unknown>, 'name' | 'help' | 'type'>): string {
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
-}
-
-function labelText(labels: Labels): string {
-  return Object.entries(labels)
-    .map(([name, value = '']) => `${name}="${escaped(String(value))}"`)
-    .join(',');
-}
-
-function escaped(text: string): string {
-  return /[\\"\n]/.test(text)
-    ? text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
-    : text;
 }
 
 /** Whose an object is. */

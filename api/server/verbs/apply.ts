@@ -2,6 +2,8 @@
  * PATCH with an apply configuration: server-side apply of an object, its status or its scale. What it decides is in
  * ../apply; everything else (defaults, validation, admission, the transaction) is that of any other write.
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
@@ -21,7 +23,7 @@ import { checkFields, objectOf } from '../objects/object-validation.ts';
 import { patchTypes } from '../patch/patch.ts';
 import { objectAnswer } from '../responses/answer.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { copyOf, isJsonObject } from '../schema/json-schema.ts';
+import { copyOf } from '../schema/json-schema.ts';
 import type { Changed } from '../writes/object-store.ts';
 import { applyBody } from './body.ts';
 import { createDraft } from './create.ts';

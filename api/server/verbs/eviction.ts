@@ -5,6 +5,7 @@
  * ends when another has taken its place, so no budget loses anything and none is asked.
  */
 
+import { isJsonObject } from '../../../lib/json.ts';
 import { anyKind } from '../../kinds/define-kind.ts';
 import {
   isLeaving,
@@ -25,7 +26,6 @@ import { type Call, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import type { Change } from '../writes/proposal.ts';
 import { jsonBody } from './body.ts';
 import { checkDeletion, deleteOne } from './delete.ts';

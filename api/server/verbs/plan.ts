@@ -1,4 +1,6 @@
 /** POST /apis/gantry.dev/v1/plans, and POST tasks/{name}/binding, Kubernetes' form of a plan with one bind. */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError, type Status } from '../../meta/api-error.ts';
 import { commitPlan, type Plan, type PlannedBind } from '../binding/plan.ts';
@@ -6,7 +8,6 @@ import type { EvictionRequest } from '../binding/plan-evictions.ts';
 import type { Backend, Call } from '../call.ts';
 import { refuseDryRun } from '../http/parameters.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { jsonBody } from './body.ts';
 
 type Fields = Record<string, unknown>;

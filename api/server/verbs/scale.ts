@@ -1,6 +1,7 @@
 /** How many replicas: the scale subresource of any kind that has them, as autoscaling/v1 Scale, and the demand for a job. */
 
 import { durationMs } from '../../../lib/duration.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { JobScale } from '../../kinds/jobs/job-scale.ts';
@@ -17,7 +18,6 @@ import { checkPreconditions } from '../objects/object-lifecycle.ts';
 import { scaleOf } from '../objects/scale-object.ts';
 import { applyPatch } from '../patch/patch.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { jsonBody } from './body.ts';
 import { readObject } from './get.ts';
 import { changeObject } from './update.ts';

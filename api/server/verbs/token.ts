@@ -1,4 +1,6 @@
 /** POST serviceaccounts/<name>/token: a TokenRequest, answered with a token and its end. Nothing is stored. */
+
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
@@ -14,7 +16,6 @@ import {
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import { conflict, notFound } from '../objects/object-lifecycle.ts';
-import { isJsonObject, type JsonObject } from '../schema/json-schema.ts';
 import { isAdmin, nodeNameOf } from '../user.ts';
 import { jsonBody } from './body.ts';
 

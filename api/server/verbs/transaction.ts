@@ -4,12 +4,13 @@
  *
  *   {"operations": [{"method": "POST", "path": "/apis/gantry.dev/v1/namespaces/default/tasks", "body": {…}}, …]}
  */
+
+import { isJsonObject } from '../../../lib/json.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Status } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
 import { parseRequestPath } from '../http/request-path.ts';
-import { isJsonObject } from '../schema/json-schema.ts';
 import { JointTransaction } from '../transactions/joint-transaction.ts';
 
 type Handle = (backend: Backend, request: ApiRequest) => Promise<ApiResponse>;

@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { type Clock, sleep } from '../../../lib/clock.ts';
+import { procStat } from '../../../lib/proc-stat.ts';
 import { processesIn } from '../../cgroup/group-files.ts';
 import type { Command } from '../command.ts';
 import { identify, type ProcessId } from '../process-id.ts';
@@ -74,8 +75,5 @@ export function endingWith(command: Command, process: Promise<ProcessId | undefi
 }
 
 async function parentOf(pid: number): Promise<number | undefined> {
-  const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  // After the name, which may hold anything: state, parent.
-  const field = text.slice(text.lastIndexOf(')') + 2).split(' ')[1];
-  return field === undefined ? undefined : Number(field);
+  return (await procStat(pid))?.parent;
 }

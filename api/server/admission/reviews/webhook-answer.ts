@@ -1,11 +1,11 @@
 /** What a webhook answers, checked: it may allow, refuse and, where it is asked to, change the object. */
 
 import { messageOf } from '../../../../lib/errors.ts';
+import { isJsonObject, type JsonObject } from '../../../../lib/json.ts';
 import { reviewVersions, type Webhook } from '../../../kinds/admission/webhook.ts';
 import { ApiError, type Status } from '../../../meta/api-error.ts';
 import { decodeJson } from '../../http/decode-body.ts';
 import { type Operation, requireOperations } from '../../patch/json-patch.ts';
-import { isJsonObject, type JsonObject } from '../../schema/json-schema.ts';
 
 export interface WebhookAnswer {
   warnings: string[];

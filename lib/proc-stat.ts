@@ -1,0 +1,45 @@
+/** Reads /proc/PID/stat, as described in proc(5). */
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+
+export interface ProcStat {
+  /** `R` running, `S` sleeping, `T` stopped, `Z` zombie, `X` dead, and others. */
+  state: string;
+  parent: number;
+  group: number;
+  session: number;
+  /** User and system time, including that of the children it has waited for. */
+  cpuTicks: number;
+  /** Clock ticks from boot to the start of the process. */
+  startTicks: string;
+}
+
+/** Undefined if there is no such process, or no /proc. Several times cheaper than the asynchronous read. */
+export function procStatSync(pid: number): ProcStat | undefined {
+  try {
+    return parseProcStat(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Like `procStatSync`, for scans of many processes that must not block the event loop. */
+export function procStat(pid: number): Promise<ProcStat | undefined> {
+  return readFile(`/proc/${pid}/stat`, 'latin1').then(parseProcStat, () => undefined);
+}
+
+export function parseProcStat(text: string): ProcStat | undefined {
+  // The command name may contain spaces and parentheses, so fields are counted from its end.
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  const [state = '', parent, group, session] = fields;
+  const startTicks = fields[19];
+  if (startTicks === undefined) return undefined;
+  return {
+    state,
+    parent: Number(parent),
+    group: Number(group),
+    session: Number(session),
+    cpuTicks: fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0),
+    startTicks,
+  };
+}
