@@ -1,4 +1,7 @@
-/** The claims' part of the cluster state: what watch events say of them, and whom that may help. */
+/**
+ * Applies watch events for PersistentVolumeClaims, PersistentVolumes and StorageClasses to the cluster state,
+ * and emits the events that may requeue pending tasks.
+ */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../api/kinds/resources.ts';
 import { nodeOfVolume } from '../api/kinds/storage/volume-names.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
@@ -7,7 +10,7 @@ import type { ClusterEvent } from './core/plugin.ts';
 
 interface Ears {
   onEvent: (event: ClusterEvent) => void;
-  /** Room on that node. */
+  /** Called when disk space is freed on the node. */
   onFree: (node: string) => void;
 }
 

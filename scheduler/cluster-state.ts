@@ -1,10 +1,10 @@
 /**
- * The cluster as the scheduler believes it to be: the node table, kept up by watch events and by the
- * scheduler's own binds, which count from the moment they are decided (kube-scheduler's assume cache), and
- * by the rooms it keeps for preemptors while their victims end (its nominated nodes).
+ * The scheduler's view of the cluster. The node table is updated by watch events, by the scheduler's own
+ * binds, which count as soon as they are decided (kube-scheduler's assume cache), and by capacity held for
+ * preemptors while their victims terminate (kube-scheduler's nominated nodes).
  *
- * Invariant: a task's footprint is charged to at most one node: from its assume or the first word of its
- * bind, until it is over, gone, or its bind has failed. A room is charged until it is given up.
+ * Invariant: a task's footprint is charged to at most one node, from when it is assumed or first seen bound
+ * until it terminates, is deleted or fails to bind. Held capacity is charged until it is released.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../api/kinds/nodes/node.ts';
@@ -35,7 +35,7 @@ import {
   startedMsOf,
 } from './placed-task.ts';
 
-/** What is to be undone if it does not stand, and who is to be told if it does. */
+/** An open transaction: the steps that undo it on rollback, and the events to emit on commit. */
 interface Attempt {
   undo: (() => void)[];
   events: ClusterEvent[];
@@ -48,14 +48,17 @@ export class ClusterState {
   readonly claims: ClusterClaims;
   readonly #table: NodeTable;
   readonly #nodes = new Map<string, NodeFacts>();
-  /** By uid: a name may come back, a task does not. */
+  /** The placed tasks, by UID rather than by name, because a name can be reused. */
   readonly #placed = new Map<string, PlacedTask>();
   readonly rooms: KeptRooms;
   #attempt: Attempt | undefined;
   readonly #tell: (event: ClusterEvent) => void;
   readonly #onRoom: (key: string) => void;
 
-  /** `onEvent` hears of everything that may make room; `onRoom` of tasks whose kept room is ready, or lost. */
+  /**
+   * `onEvent` is called for every change that may let a pending task fit. `onRoom` is called with the key of
+   * a task whose held capacity has become ready or has been lost.
+   */
   constructor(
     onEvent: (event: ClusterEvent) => void,
     onRoom: (key: string) => void = () => {},
@@ -77,8 +80,8 @@ export class ClusterState {
   }
 
   /**
-   * Runs `act`, which assumes tasks and keeps or gives up rooms; unless it gives true, all of that is undone,
-   * and nobody hears of it.
+   * Runs `act` as a transaction, in which it can assume tasks and hold or release capacity. Unless `act`
+   * returns true, all of its changes are rolled back and no events are emitted.
    */
   attempt(act: () => boolean): boolean {
     const outer = this.#attempt;
@@ -90,7 +93,7 @@ export class ClusterState {
       stands = act();
     } finally {
       if (!stands) {
-        // What undoing adds to the attempt is of no account.
+        // Undo steps record further undo steps and events, which are discarded.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.reliefs = reliefs;
       }
@@ -122,7 +125,7 @@ export class ClusterState {
     }
     const changes = helpfulChanges(before, facts);
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
-    // It may not be for those any more that room is kept for there.
+    // The node may no longer suit the tasks that hold capacity on it, so have them rescheduled.
     for (const { key } of this.rooms.keepersOn(slot)) this.#onRoom(key);
   }
 
@@ -134,32 +137,38 @@ export class ClusterState {
     if (slot !== undefined) this.#onEvent({ type: 'NodeRemoved', slot });
   }
 
-  /** A plugin was switched off: what it said counts no more. */
+  /** Invalidates cached filter results and scores after a plugin has been disabled. */
   voidAnswers(): void {
     this.#table.voidAnswers();
   }
 
-  /** Tasks may be selected by the labels of their namespaces. */
+  /** Records a namespace's labels, which the namespace selectors of affinity terms match. */
   setNamespace(name: string, labels: Labels): void {
     this.#table.setNamespace(name, labels);
   }
 
-  /** Undefined: the job sets no limit to disruptions. */
+  /** Sets the job's disruption budget. Undefined means that disruptions are unlimited. */
   setBudget(job: string, budget: Budget | undefined): void {
     if (this.budgets.set(job, budget)) this.#table.noteJob(job);
   }
 
-  /** How many of the job's tasks have, as its status says: they may be deleted. */
+  /**
+   * Records the number of succeeded tasks from the job's status, since the tasks themselves may already be
+   * deleted.
+   */
   setSucceeded(job: string, count: number): void {
     if (this.gangs.setSucceeded(job, count)) this.#table.noteJob(job);
   }
 
-  /** Enters into the change log what has become of gangs and budgets, for those who remember victims. */
+  /**
+   * Writes pending gang and budget changes to the change log, so that cached preemption victims are
+   * recomputed.
+   */
   settleJobs(): void {
     this.#table.settleJobs();
   }
 
-  /** The decision stands, the bind is on its way. */
+  /** Charges the task to the node while its bind request is in flight. */
   assume(task: SchedulingTask, node: string): void {
     const devices = this.#table.devicesFor(node, task);
     const own = devices ? { ...task, devices } : task;
@@ -178,7 +187,10 @@ export class ClusterState {
     return this.#placed.get(uid)?.assumed ?? false;
   }
 
-  /** The bind failed. Nothing happens if the task was seen bound meanwhile. */
+  /**
+   * Removes an assumed task after its bind failed. Does nothing if the task has been seen bound in the
+   * meantime.
+   */
   forget(uid: string): void {
     if (this.isAssumed(uid)) this.#release(uid);
   }
@@ -187,7 +199,7 @@ export class ClusterState {
     return this.#placed.get(uid);
   }
 
-  /** As if the task were gone, for an attempt. */
+  /** Removes a task for the duration of the current `attempt` transaction. */
   setAside(uid: string): void {
     const placed = this.#placed.get(uid);
     if (!placed || !this.#attempt) return;
@@ -195,7 +207,7 @@ export class ClusterState {
     this.#attempt.undo.push(() => this.#place(placed));
   }
 
-  /** A bound task as the API server has it. Tasks on a node nobody hears from still hold what they have. */
+  /** Applies a bound task from the API server. Tasks on an unreachable node keep their resources. */
   setTask(task: Task): void {
     const { uid = '' } = task.metadata;
     const { nodeName } = task.spec;
@@ -218,7 +230,8 @@ export class ClusterState {
       this.#update(placed, task);
       return;
     }
-    // Somebody else bound it, elsewhere than assumed; or it has another size, other devices or labels.
+    // The task is new, another client bound it to a different node than assumed, or its requests, devices or
+    // labels changed.
     this.#release(uid);
     const own = boundTo(nodeName, task);
     own.ending ||= placed?.node === nodeName && placed.ending;
@@ -240,7 +253,7 @@ export class ClusterState {
     this.gangs.remove(uid);
   }
 
-  /** Sets room aside for a task; from now on it counts as taken. */
+  /** Holds capacity on a node for a pending task. The capacity counts as allocated from now on. */
   keepRoom(room: KeptRoom): void {
     this.#addRoom(room);
     this.#attempt?.undo.push(() => this.giveUpRoom(room.task.uid));
@@ -261,19 +274,22 @@ export class ClusterState {
     this.residents.add(this.#table.slotOf(node)!, roomFor(own));
   }
 
-  /** The task needs no room any more: whoever waits may have it. */
+  /** Releases the capacity held for a task and notifies the pending tasks that could use it. */
   dropRoom(uid: string): void {
     const room = this.giveUpRoom(uid);
     if (room) this.announceFree(room.node);
   }
 
-  /** Something of the node is free that was a kept room. */
+  /** Emits an event that resources on the node have become free, such as previously held capacity. */
   announceFree(node: string): void {
     const slot = this.#table.slotOf(node);
     if (slot !== undefined) this.#onEvent({ type: 'TaskReleased', slot });
   }
 
-  /** Gives up the room kept for a task, and gives what it was, so that it can be kept again; tells nobody. */
+  /**
+   * Releases the capacity held for a task without emitting an event. Returns the hold so that it can be
+   * restored.
+   */
   giveUpRoom(uid: string): KeptRoom | undefined {
     const room = this.rooms.get(uid);
     if (!room) return undefined;
@@ -284,7 +300,7 @@ export class ClusterState {
     return room;
   }
 
-  /** The task was told to end, or that failed. */
+  /** Marks a task as terminating, or clears the mark if its eviction failed. */
   setEnding(uid: string, ending: boolean): void {
     const placed = this.#placed.get(uid);
     if (!placed || placed.ending === ending) return;
@@ -326,7 +342,7 @@ export class ClusterState {
     this.#onEvent({ type: 'TaskReleased', slot, identity, priority });
   }
 
-  /** Gives the slot it was on. */
+  /** Removes the task from its node and returns the node's slot. */
   #takeOff(placed: PlacedTask): number {
     const { uid, node, footprint, ending } = placed;
     this.#placed.delete(uid);
@@ -338,7 +354,10 @@ export class ClusterState {
     return slot;
   }
 
-  /** The end of a unit frees what no task uses of it; the end of a task in a unit only what it has beside that. */
+  /**
+   * Recomputes what evicting each task of a reservation unit would free. Evicting the unit frees only its
+   * unused part, and evicting a task inside it frees only what the task uses outside the unit.
+   */
   #settleUnit(slot: number, { footprint: { unitUse } }: PlacedTask): void {
     if (!unitUse) return;
     const left = this.#table.units.left(slot, unitUse.unit);
@@ -366,7 +385,10 @@ export class ClusterState {
     if (job !== undefined && this.budgets.setAvailable(job, uid, available)) this.#table.noteJob(job);
   }
 
-  /** On its way out it counts no more where such tasks do not; taken back, others wait for it in vain. */
+  /**
+   * Emits an event when a task starts or stops terminating. Some constraints ignore terminating tasks, and
+   * preemptors must stop waiting for a task whose eviction was canceled.
+   */
   #announceChanged({ node, identity, priority }: PlacedTask): void {
     const slot = this.#table.slotOf(node);
     if (slot !== undefined) this.#onEvent({ type: 'TaskReleased', slot, identity, priority });

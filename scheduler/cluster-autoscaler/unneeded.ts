@@ -1,4 +1,7 @@
-/** Since when nobody needs which machines, and which of them have waited long enough to go. */
+/**
+ * Tracks how long each machine has been unneeded, and selects the machines that have been unneeded long
+ * enough to remove.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { CellFork } from './cell-fork.ts';
@@ -10,14 +13,14 @@ import type { Trial } from './trial.ts';
 interface Sight {
   fork: CellFork;
   emptying: Emptying;
-  /** With the waiting tasks where they are about to go. */
+  /** The simulation, with the pending tasks already placed where they are expected to run. */
   trial: Trial;
   nowMs: number;
 }
 
 export interface Going {
   leaving: string[];
-  /** How many stay that nothing runs on. */
+  /** The number of empty machines that remain in the pool. */
   empty: number;
 }
 
@@ -29,10 +32,10 @@ interface Candidate extends PoolNode {
 export class Unneeded {
   readonly #sinceMs = new Map<string, number>();
   readonly #demand = new RecentDemand();
-  /** What the last trial came to, and what it was made on. */
+  /** The result of the last drain simulation, and a fingerprint of its inputs. */
   #last: { basis: string | undefined; names: readonly string[] } = { basis: undefined, names: [] };
 
-  /** By pool. */
+  /** Returns the machines to remove from each node pool, by pool name. */
   find(pools: readonly Pool[], sight: Sight): Map<string, Going> {
     const { emptying, trial, fork, nowMs } = sight;
     const going = new Map<string, Going>();
@@ -72,7 +75,10 @@ export class Unneeded {
     return going;
   }
 
-  /** Those whose tasks all fit on others; tried again when anything has changed. */
+  /**
+   * Returns the machines whose tasks all fit on other nodes. Reuses the previous result unless an input has
+   * changed.
+   */
   #emptied(
     held: readonly Candidate[],
     {
@@ -90,7 +96,8 @@ export class Unneeded {
     const basis = trial.isEmpty ? JSON.stringify([fork.version, demand, terms]) : undefined;
     if (basis !== undefined && basis === this.#last.basis) return this.#last.names;
     const names: string[] = [];
-    // Kept up from one to the next: a sum over all machines for each would take too long in a large cell.
+    // Update the totals incrementally: summing over all machines for each candidate would be too slow in a
+    // large cluster.
     const counts = new Map<Pool, number>();
     let room: ResourceAmounts = {};
     for (const pool of pools) {
@@ -113,7 +120,9 @@ export class Unneeded {
     return names;
   }
 
-  /** What could go before comes before what is nearly empty. */
+  /**
+   * Sorts the scale-down candidates: machines that were already unneeded come first, then the least utilized.
+   */
   #likeliestFirst(nodes: readonly Candidate[], fork: CellFork): Candidate[] {
     const sinceOf = ({ name }: Candidate): number => this.#sinceMs.get(name) ?? Number.MAX_SAFE_INTEGER;
     const fullness = new Map(nodes.map(({ name }) => [name, fork.fullness(name)]));
@@ -135,8 +144,8 @@ export class Unneeded {
 }
 
 /**
- * Services that move among batch work, which stays where it is, keep its machines from becoming free: where there is any,
- * only machines are emptied that are no fuller than this.
+ * The highest utilization at which a machine is drained while batch tasks are running. Batch tasks cannot
+ * move, and services that are moved next to them would keep those machines from becoming empty.
  */
 const mostAmongBatch = 1 / 3;
 
@@ -144,7 +153,10 @@ function endsByItself({ spec }: Task): boolean {
   return spec.restartPolicy !== 'Always';
 }
 
-/** Who goes first: the oldest, or where most of them are. */
+/**
+ * Sorts idle machines in removal order: oldest first, or, with `balancedBy`, from the domain with the most
+ * nodes first.
+ */
 function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: CellFork): Candidate[] {
   const byAge = [...idle].sort(
     (left, right) => left.sinceMs - right.sinceMs || (left.name < right.name ? -1 : 1),

@@ -1,7 +1,8 @@
 /**
- * What disruption budgets leave preemption to take. Those of jobs (`spec.disruption.maxUnavailable`) are counted
- * here, those that are away anyhow counted in; PodDisruptionBudgets are as their status says. Kept by the cluster
- * state. What is believed here is checked again where the tasks are told to end (the API server's guard).
+ * Tracks how many tasks preemption may evict under each disruption budget. A job's budget
+ * (`spec.disruption.maxUnavailable`) is computed here and includes tasks that are already unavailable. A
+ * PodDisruptionBudget's allowance comes from its status. The cluster state maintains this view, and the API
+ * server checks the budgets again on eviction.
  */
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import type { PodDisruptionBudget } from '../../api/kinds/resources.ts';
@@ -9,12 +10,12 @@ import type { Resident } from './cell/residents.ts';
 import type { TaskIdentity } from './cell/task-identity.ts';
 
 export interface Budget {
-  /** Tasks the job wants at once. */
+  /** The desired number of concurrently running tasks of the job. */
   wanted: number;
   maxUnavailable: number;
 }
 
-/** A budget over all tasks that look so. */
+/** A PodDisruptionBudget, which covers all tasks that match its selector. */
 export interface SelectingBudget {
   covers: (identity: TaskIdentity) => boolean;
   allowed: number;
@@ -28,7 +29,7 @@ export function selectingBudget(budget: PodDisruptionBudget): SelectingBudget {
   };
 }
 
-/** How many of the tasks of one budget may go by choice. */
+/** The number of voluntary disruptions that one budget still allows. */
 export interface Limit {
   name: string;
   allowed: number;
@@ -37,14 +38,16 @@ export interface Limit {
 const unlimited: readonly Limit[] = [];
 
 export class Budgets {
-  /** Counts changes of selecting budgets: what was worked out by them before is void. */
+  /**
+   * Incremented whenever a PodDisruptionBudget changes, which invalidates results computed from the budgets.
+   */
   changes = 0;
   readonly #selecting = new Map<string, SelectingBudget>();
   readonly #budgets = new Map<string, Budget>();
-  /** The uids of each job's tasks that serve. */
+  /** The UIDs of each job's available tasks. */
   readonly #available = new Map<string, Set<string>>();
 
-  /** Undefined: it has none. Gives whether that is news. */
+  /** Sets the job's budget, or removes it if undefined. Returns whether it changed. */
   set(job: string, budget: Budget | undefined): boolean {
     const before = this.#budgets.get(job);
     if (before?.wanted === budget?.wanted && before?.maxUnavailable === budget?.maxUnavailable) return false;
@@ -53,14 +56,14 @@ export class Budgets {
     return true;
   }
 
-  /** Undefined: there is none of that name any more. */
+  /** Sets the PodDisruptionBudget with this name, or removes it if undefined. */
   select(name: string, budget: SelectingBudget | undefined): void {
     if (budget) this.#selecting.set(name, budget);
     else this.#selecting.delete(name);
     this.changes++;
   }
 
-  /** Gives whether the job's budget has changed by it. */
+  /** Records whether a task is available. Returns whether that changed the allowance of its job's budget. */
   setAvailable(job: string, uid: string, available: boolean): boolean {
     const uids = this.#available.get(job) ?? new Set();
     if (uids.has(uid) === available) return false;
@@ -70,7 +73,7 @@ export class Budgets {
     return this.#budgets.has(job);
   }
 
-  /** All that limits how many tasks like this one may go. */
+  /** Returns the remaining allowance of every budget that covers the task. */
   over({ job, identity }: Pick<Resident, 'job' | 'identity'>): readonly Limit[] {
     const budget = job === undefined ? undefined : this.#budgets.get(job);
     if (!budget && this.#selecting.size === 0) return unlimited;
@@ -87,7 +90,7 @@ export class Budgets {
   }
 }
 
-/** Takes from budgets one task at a time, as if those before had gone. */
+/** Simulates a series of evictions, deducting each task from the disruption budgets that cover it. */
 export class BudgetUse {
   readonly #budgets: Budgets;
   readonly #left = new Map<string, number>();
@@ -96,7 +99,7 @@ export class BudgetUse {
     this.#budgets = budgets;
   }
 
-  /** Whether all budgets can spare it as well. */
+  /** Deducts the task from its budgets, and reports whether all of them allow the eviction. */
   spares(resident: Pick<Resident, 'job' | 'identity'>): boolean {
     let isSpared = true;
     for (const { name, allowed } of this.#budgets.over(resident)) {

@@ -1,13 +1,14 @@
 /**
- * Decisions for tasks of like signature without looking at all nodes again (Borg, EuroSys'15 section 3.4:
- * score caching and equivalence classes). Stands in for scheduleTask and gives the same decisions:
+ * Schedules equivalent tasks without rescanning all nodes (score caching and equivalence classes in Borg,
+ * EuroSys'15 section 3.4). A drop-in replacement for scheduleTask:
  *
- *   first task of a class    every node is filtered and scored, and the totals kept in a tree
- *   the ones after it        only the slots the change log names since then; then the root of the tree
+ *   first task of a class   filter and score every node, and store the totals in a tree
+ *   later tasks             update only the nodes in the change log, then read the root of the tree
  *
- * What spread and affinity say of whole domains is said per part of the tree (part-ranking.ts). What differs
- * within a class, where the rest of the task's job is, lowers a few slots while searching.
- * Invariant: what `schedule` answers, scheduleTask would answer.
+ * Topology spread and affinity are evaluated once per group of equivalent nodes (group-ranking.ts). Scores
+ * that differ within a class, such as job spreading, are applied as penalties on a few nodes during the
+ * search.
+ * Invariant: `schedule` returns the same decision as scheduleTask.
  */
 
 import { classKeyOf } from './cell/class-key.ts';
@@ -17,13 +18,16 @@ import { EquivalenceClass } from './equivalence-class.ts';
 import type { Profile } from './profile.ts';
 import { type Decision, scheduleTask } from './schedule.ts';
 
-/** Each keeps about 16 bytes per node. */
+/** The maximum number of cached equivalence classes. Each uses about 16 bytes per node. */
 const maxClasses = 256;
 
 export class ClassIndex {
   readonly #profile: Profile;
   readonly #snapshot: Snapshot;
-  /** By class key, those that tell domains apart for their jobs' sake and those that do not; the one used last comes last. */
+  /**
+   * LRU caches by class key, most recently used last. `#ofJobs` holds the classes that spread their job over
+   * topology domains, and `#others` the rest.
+   */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();
 
@@ -35,11 +39,14 @@ export class ClassIndex {
   schedule(task: SchedulingTask): Decision {
     if (isTied(task)) return scheduleTask(this.#profile, this.#snapshot, task);
     const found = this.#classOf(task);
-    // Nobody fits: why not is only known from a look at every node.
+    // If no node fits, fall back to a full scan, which is the only way to get the reasons.
     return found?.place(task) ?? scheduleTask(this.#profile, this.#snapshot, task, found?.filterStates);
   }
 
-  /** The same for those who need not know why no node would do: undefined then, without a look at every node. */
+  /**
+   * Like `schedule`, but returns undefined if no node fits, which avoids the full scan needed for an
+   * explanation.
+   */
   place(task: SchedulingTask): Decision | undefined {
     const found = isTied(task) ? undefined : this.#classOf(task);
     return found ? found.place(task) : scheduleTask(this.#profile, this.#snapshot, task);
@@ -63,7 +70,10 @@ export class ClassIndex {
   }
 }
 
-/** To nodes by name, as the tasks of a job of type PerNode: nobody else is of its class. */
+/**
+ * Reports whether the task is pinned to nodes by name, like the tasks of a PerNode job. Such a task shares
+ * its equivalence class with no other task.
+ */
 export function isTied({ nodeAffinity }: Pick<SchedulingTask, 'nodeAffinity'>): boolean {
   const terms = nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
   return terms?.every(({ matchFields }) => matchFields !== undefined && matchFields.length > 0) ?? false;

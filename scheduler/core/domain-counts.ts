@@ -1,24 +1,25 @@
 /**
- * Tasks (or points) per domain of one topology, kept up slot by slot. Only slots that count add to their
- * domain, and only domains with such a slot are domains.
+ * Sums task counts (or weights) per domain of one topology, updated incrementally per node. Only eligible
+ * nodes contribute, and only domains with an eligible node are counted as domains.
  *
- * Invariant: sum of a domain = what `add` gave its counting slots; `least` = the lowest sum of a domain.
+ * Invariant: a domain's sum is the total passed to `add` for its eligible nodes, and `least` is the lowest
+ * sum of any domain.
  */
 import type { Topology } from './cell/topology.ts';
 
 export class DomainCounts {
   readonly topology: Topology;
-  /** By domain. */
+  /** The sum for each domain, indexed by domain number. */
   readonly sums: Float64Array;
-  /** Of all domains together. */
+  /** The sum over all domains. */
   total = 0;
-  /** How many domains there are. */
+  /** The number of domains that have at least one eligible node. */
   domains = 0;
   readonly #amounts: Float64Array;
   readonly #counts: Uint8Array;
-  /** By domain: slots that count. */
+  /** The number of eligible nodes in each domain. */
   readonly #nodes: Int32Array;
-  /** How many domains have each sum. */
+  /** A histogram: the number of domains that have each sum. */
   readonly #levels = new Map<number, number>();
   #least = Number.POSITIVE_INFINITY;
 
@@ -31,18 +32,18 @@ export class DomainCounts {
     this.#counts = new Uint8Array(slots);
   }
 
-  /** The lowest sum of a domain; infinite when there is no domain. */
+  /** Returns the lowest sum of any domain, or infinity if there are no domains. */
   get least(): number {
     return this.#least;
   }
 
-  /** Undefined where the slot is in no domain. */
+  /** Returns the sum of the node's domain, or undefined if the node is in no domain. */
   sumAt(slot: number): number | undefined {
     const domain = this.topology.domainOf[slot]!;
     return domain < 0 ? undefined : this.sums[domain]!;
   }
 
-  /** Gives whether the sum of the slot's domain changed. */
+  /** Adds an amount to the node slot. Returns whether the sum of its domain changed. */
   add(slot: number, amount: number): boolean {
     this.#amounts[slot]! += amount;
     if (amount === 0 || this.#counts[slot] === 0) return false;
@@ -50,7 +51,9 @@ export class DomainCounts {
     return true;
   }
 
-  /** Whether what is on the slot counts. Gives whether that is new. */
+  /**
+   * Sets whether the node is eligible, so that it contributes to its domain. Returns whether that changed.
+   */
   setCounting(slot: number, counting: boolean): boolean {
     const domain = this.topology.domainOf[slot]!;
     const isCounting = counting && domain >= 0;

@@ -1,8 +1,9 @@
 /**
- * A filter that refuses nodes by what is in whole domains (spread, anti-affinity), for preemption: it can be asked
- * what it would say of a node if some of its tasks were gone (kube-scheduler's PreFilterExtensions).
+ * Wraps a filter that depends on whole topology domains (spread, anti-affinity), so that preemption can ask
+ * whether a node would pass after some of its tasks are removed (kube-scheduler's PreFilterExtensions).
  *
- * Invariant: its ledger is nobody else's, and whoever takes tasks off puts them back.
+ * Invariant: the wrapper owns its domain counts exclusively, and a caller of `takeOff` must call `putBack`
+ * afterwards.
  */
 
 import type { Resident } from './cell/residents.ts';
@@ -28,7 +29,9 @@ export class DomainFilter {
     this.#ledger = known.ledger;
   }
 
-  /** Those among the filters that have something to say about the task; good until the snapshot changes. */
+  /**
+   * Wraps the domain-based filters that apply to the task. The result is valid until the snapshot changes.
+   */
   static of(filters: readonly SlotFilter[], task: SchedulingTask, snapshot: Snapshot): DomainFilter[] {
     return filters.flatMap((plugin) => {
       const state = plugin.ledgerOf && plugin.preFilter(task, snapshot);

@@ -1,8 +1,9 @@
 /**
- * What a class of tasks needs to know about whole domains: one DomainCounts per dimension, read from the table
- * once and then kept up from its change log, a task at a time. Spread and affinity answer from it.
+ * Holds the per-domain task counts that topology spread and affinity need for one class of tasks, with one
+ * DomainCounts per rule. The counts are read from the node table once and then updated from its change log.
  *
- * Invariant: after `read`, or `follow` of every change since, the counts are those of a fresh reading.
+ * Invariant: after `follow` has been called for every change since the initial read, the counts equal a full
+ * recount.
  */
 
 import type { Presence } from './cell/presence.ts';
@@ -12,22 +13,30 @@ import { DomainCounts } from './domain-counts.ts';
 
 export interface Dimension {
   topologyKey: string;
-  /** What one such task adds to its domain. */
+  /** Returns the amount that one task with this identity adds to its domain. */
   amountOf(identity: TaskIdentity): number;
-  /** Whether tasks on their way out count. */
+  /** Whether terminating tasks are counted. */
   countsEnding: boolean;
-  /** Whether what is on the node counts, by facts of the node alone; absent: always. */
+  /**
+   * Reports whether the node's tasks are counted, based only on the node's own attributes. If unset, all
+   * nodes count.
+   */
   counts?(slot: number): boolean;
 }
 
-/** Of a domain with more nodes, the slots are told apart by the domain, not by what is in it. */
+/**
+ * Nodes in domains up to this size are grouped by their domain's task count. Nodes in larger domains are
+ * grouped by the domain itself.
+ */
 const smallDomain = 8;
-/** Remembered amounts; names of tasks in labels would make them endless. */
+/**
+ * Bounds the cache of amounts per identity, which would grow without limit when labels contain task names.
+ */
 const maxRemembered = 100_000;
 
 export class DomainLedger {
   readonly counts: readonly DomainCounts[];
-  /** Slots whose `partOf` may have changed since it was last emptied. */
+  /** The node slots whose `partOf` key may have changed since the caller last cleared this list. */
   readonly moved: number[] = [];
   readonly #snapshot: Snapshot;
   readonly #dimensions: readonly Dimension[];
@@ -50,7 +59,7 @@ export class DomainLedger {
     this.moved.length = 0;
   }
 
-  /** Takes over one change of the log. */
+  /** Applies one entry of the node table's change log. */
   follow(number: number): void {
     const change = this.#snapshot.taskChange(number);
     if (change) this.add(this.#snapshot.changedSlot(number), change.identity, change);
@@ -64,7 +73,10 @@ export class DomainLedger {
     }
   }
 
-  /** Slots of one part are alike in everything the ledger knows: in the same domains, or in small ones with equal sums. */
+  /**
+   * Returns the node's grouping key. Nodes with the same key are equivalent for these rules: they are in the
+   * same domains, or in small domains with equal counts.
+   */
   partOf(slot: number): string {
     let part = '';
     for (const { topology, sums } of this.counts) {
@@ -76,7 +88,7 @@ export class DomainLedger {
     return part;
   }
 
-  /** So many such tasks more on the slot; fewer, where negative. */
+  /** Adds tasks with this identity to the node's counts. Negative counts remove tasks. */
   add(slot: number, identity: TaskIdentity, { count, ending }: Presence): void {
     const amounts = this.#amountsOf(identity);
     if (!amounts) return;
@@ -92,7 +104,7 @@ export class DomainLedger {
     if (members && members.length <= smallDomain) this.moved.push(...members);
   }
 
-  /** Undefined: such tasks are of no account. */
+  /** Returns what a task with this identity adds under each rule, or undefined if no rule counts it. */
   #amountsOf(identity: TaskIdentity): readonly number[] | undefined {
     const known = this.#amounts.get(identity);
     if (known !== undefined || this.#amounts.has(identity)) return known;

@@ -1,10 +1,10 @@
 /**
- * What is known about the tasks of one signature: each slot's value, in a tree, as of some change of the
- * table. `place` first makes up for the changes since then.
+ * Caches the ranking of nodes for all tasks with one signature. `place` first applies the changes made to the
+ * node table since the last call.
  *
- * Invariant: as of change `#cursor`, values are what scheduleTask would work out, less the scorers
- * that have exceptions: those depend on more than the signature and are asked task by task. Rules that read
- * other nodes are no part of the values: they judge parts of the ranking, decision by decision.
+ * Invariant: as of change `#cursor`, the cached values equal what scheduleTask would compute, with two
+ * exclusions. Scorers with `exceptions` depend on more than the signature and run for each task. Plugins that
+ * read other nodes are evaluated per group of nodes in each decision.
  */
 
 import type { SchedulingTask } from './cell/scheduling-task.ts';
@@ -27,45 +27,59 @@ interface ScoreRule {
   plugin: SlotScorer;
   weight: number;
   state: unknown;
-  /** Of a normalized score, as of the last search. */
+  /** The range of raw scores in the last search, used for normalization. */
   bounds: ScoreBounds;
   insteadOf?: readonly string[];
 }
 
 export interface ClassRules extends SlotForms {
   tieBreakers: readonly string[];
-  /** What scorers that look at the task's own job need to tell apart. */
+  /** The topologies whose domains matter to the scorers that spread the task's own job. */
   domains: readonly Topology[];
 }
 
-/** What a scorer gives the slots that are none of its exceptions. */
+/** The score of every node that a scorer does not list in its `exceptions`. */
 const usualScore = 100;
-/** Whoever answers slot by slot has no use for the verdicts on all of them. */
+/**
+ * An empty placeholder: plugins that score one node at a time do not need the filter results of all nodes.
+ */
 const noVerdicts = new Uint8Array(0);
 
 export class EquivalenceClass {
-  /** In the order of the profile's filters. */
+  /** The `preFilter` state of each filter, in profile order. */
   readonly filterStates: readonly unknown[];
   readonly #snapshot: Snapshot;
-  /** All that may have a say; the state of one that looks at the task's own job is worked out task by task. */
+  /**
+   * The scorers that may apply to this class. A scorer that depends on the task's own job gets its state
+   * computed per task.
+   */
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
-  /** The ranking again, and what its parts hang on, where there are rules that read other nodes. */
+  /**
+   * The same object as `#ranking` if any plugin reads other nodes, and otherwise undefined. `#ledgers` holds
+   * the counts that determine its groups.
+   */
   readonly #parts: PartRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
   readonly #topologyChanges: number;
   readonly #domainFilters: FilterRule[];
-  /** Scorers that read other nodes, with their states for the task being placed. */
+  /** The scorers that read other nodes, with their states for the task being placed. */
   #domainRules: readonly ScoreRule[] = [];
-  /** What the one being asked gives each part; here so that no decision makes a list of its own. */
+  /**
+   * A scratch buffer for the current scorer's score of each node group, reused to avoid an allocation per
+   * decision.
+   */
   readonly #partScores: number[] = [];
   readonly #layout: number;
   #cursor = 0;
-  /** Rules over facts of nodes, and what they said by slot: the sum of their scores, or `infeasible`. */
+  /**
+   * The plugins that read only node attributes. `#factTotals` caches their result per node: the total score,
+   * or `infeasible`.
+   */
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
   readonly #factTotals: Int32Array;
-  /** Rules that also look at what tasks hold of the node. */
+  /** The plugins that also depend on the tasks on the node. */
   readonly #filters: FilterRule[];
   readonly #taskScorers: ScoreRule[];
   readonly #tieBreaker: SlotScorer | undefined;
@@ -109,14 +123,17 @@ export class EquivalenceClass {
     this.#readAll();
   }
 
-  /** False once the table was laid out anew: the states of the rules speak of columns that are no longer used. */
+  /**
+   * Reports whether the cache is still usable. It is not once the node table's layout changes, because the
+   * plugin states then refer to stale columns.
+   */
   get isValid(): boolean {
     const { layout, topologyChanges, forgottenChanges } = this.#snapshot;
     if (this.#layout !== layout) return false;
     return !this.#parts || (this.#topologyChanges === topologyChanges && this.#cursor >= forgottenChanges);
   }
 
-  /** Undefined when the task fits nowhere. */
+  /** Returns the best node for the task, or undefined if no node fits. */
   place(task: SchedulingTask): Placement | undefined {
     this.#catchUp();
     const { rank, names } = this.#snapshot;
@@ -135,7 +152,7 @@ export class EquivalenceClass {
     return { node: names[slot] ?? '', slot, score, scores };
   }
 
-  /** The scorers that have a say in this very task. */
+  /** Returns the scorers that apply to this particular task. */
   #rulesFor(task: SchedulingTask): ScoreRule[] {
     const rules: ScoreRule[] = [];
     for (const rule of this.#scorers) {
@@ -150,7 +167,9 @@ export class EquivalenceClass {
     return rules;
   }
 
-  /** What the rules that read other nodes say of the parts these slots are in. */
+  /**
+   * Evaluates the plugins that read other nodes for each node group, given one representative node per group.
+   */
   #judge(slots: readonly number[], raises: number[]): void {
     const snapshot = this.#snapshot;
     for (const { plugin, state } of this.#domainFilters)
@@ -197,7 +216,7 @@ export class EquivalenceClass {
     for (let number = cursor + 1; number <= changes; number++) {
       const slot = snapshot.changedSlot(number);
       for (const ledger of this.#ledgers) ledger.follow(number);
-      // Of several changes of one slot only the last is worth a look.
+      // If a node changed several times, reevaluate it only for the last change.
       if (generation[slot] !== number) continue;
       if (factsGeneration[slot]! > cursor) {
         this.#readFacts(slot);
@@ -209,7 +228,7 @@ export class EquivalenceClass {
     this.#cursor = changes;
   }
 
-  /** To the parts the ledgers now say they are in. */
+  /** Moves nodes whose domain counts changed into their new groups. */
   #moveSlots(): void {
     const { rank } = this.#snapshot;
     for (const { moved } of this.#ledgers) {
@@ -261,12 +280,15 @@ export class EquivalenceClass {
   }
 }
 
-/** Its state hangs on the task's own job. */
+/** Reports whether the scorer's state depends on the task's job, and so cannot be shared by the class. */
 function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
   return plugin.exceptions !== undefined || plugin.domainsFor !== undefined;
 }
 
-/** Slots that are alike to the ledgers and in the same domains have the same key. */
+/**
+ * Returns a function that gives the same key to nodes that have equivalent domain counts and are in the same
+ * domains.
+ */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): PartRules['keyOf'] {
   const numberOf = (slot: number): number =>
     domains.reduce((number, { domainOf, members }) => number * (members.length + 1) + domainOf[slot]! + 1, 0);

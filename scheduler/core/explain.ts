@@ -1,6 +1,6 @@
 /**
- * Why no node would do: the filters' refusals grouped and counted, the node that came closest and what it
- * lacks, and all of it in one line for people.
+ * Explains why a task is unschedulable: the filters' rejection reasons with node counts, the node that came
+ * closest and what it lacks, and a one-line summary for users.
  */
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Snapshot } from './cell/snapshot.ts';
@@ -9,22 +9,29 @@ import type { FilterStates, Profile } from './profile.ts';
 
 export interface Explanation {
   /**
-   * Preempting: room is being made on a node. WaitingForGang: not enough members of its gang are there. BindFailed: it has
-   * a place, and the API server could not store that. SchedulingGated: it is not to be placed yet.
+   * Why the task is pending. Preempting: capacity is being freed on a node. WaitingForGang: too few members
+   * of its gang exist. BindFailed: a node was chosen, but the API server could not store the binding.
+   * SchedulingGated: a scheduling gate blocks the task.
    */
   reason: 'Unschedulable' | 'SchedulingGated' | 'NoNodes' | 'Preempting' | 'WaitingForGang' | 'BindFailed';
   message: string;
   total: number;
-  /** Most frequent first. A node that a filter refuses for two reasons counts under both. */
+  /**
+   * The rejection reasons, most frequent first. A node that a filter rejects for two reasons is counted under
+   * both.
+   */
   rejected: RejectedNodes[];
-  /** Only where a node lacks nothing but resources. */
+  /**
+   * The node that comes closest to fitting. Set only if a node was rejected solely for insufficient
+   * resources.
+   */
   closest?: { node: string; shortages: Shortage[] };
-  /** Where room is being made for the task. */
+  /** The node on which capacity is being freed for the task. */
   nominated?: string;
 }
 
 export interface RejectedNodes {
-  /** The plugin that said no. */
+  /** The name of the filter plugin that rejected the nodes. */
   filter: string;
   reason: string;
   count: number;
@@ -33,7 +40,10 @@ export interface RejectedNodes {
 interface Candidate {
   slot: number;
   shortages: Shortage[];
-  /** Sum over the resources of what is missing as a share of what is requested. */
+  /**
+   * How far the node is from fitting: the sum, over all resources, of the missing amount divided by the
+   * requested amount.
+   */
   distance: number;
 }
 
@@ -63,7 +73,10 @@ function countIn(groups: Map<string, Map<string, RejectedNodes>>, filter: string
   else reasons.set(reason, { filter, reason, count: 1 });
 }
 
-/** A node that something else than a lack of resources keeps the task from is no candidate. */
+/**
+ * Rates how close a node is to fitting. Returns undefined if it was rejected for any reason other than
+ * insufficient resources.
+ */
 function candidate(slot: number, rejections: readonly Rejection[]): Candidate | undefined {
   const shortages = rejections.flatMap(({ shortage }) => (shortage ? [shortage] : []));
   if (shortages.length === 0 || shortages.length < rejections.length) return undefined;
@@ -100,16 +113,19 @@ function explanation(
   const { shortages } = closest;
   return {
     reason: 'Unschedulable',
-    message: `${message}; closest ${node} ${shortages.map(shortageText).join(' and ')}`,
+    message: `${message}; closest node ${node} ${shortages.map(shortageText).join(' and ')}`,
     total,
     rejected,
     closest: { node, shortages },
   };
 }
 
-/** "needs 500m more cpu"; a node that could not take the task even when empty says so. */
+/**
+ * Formats a shortage, such as "needs 500m more cpu". Adds the request and the allocatable amount if the task
+ * would not fit even on the empty node.
+ */
 function shortageText({ resource, missing, requested, allocatable }: Shortage): string {
   const text = `needs ${formatAmount(resource, missing)} more ${resource}`;
   if (requested <= allocatable) return text;
-  return `${text} (${formatAmount(resource, requested)} asked, ${formatAmount(resource, allocatable)} in all)`;
+  return `${text} (${formatAmount(resource, requested)} requested, ${formatAmount(resource, allocatable)} allocatable)`;
 }

@@ -1,6 +1,6 @@
 /**
- * Where a gang could go together: the racks and zones with room for it, judged by resources, taints and node affinity.
- * An upper bound: whether the tasks really fit is for the filters to say. Pure.
+ * Finds the racks and zones that could hold a whole gang, based on resources, taints and node affinity. The
+ * result is an upper bound, and the filters decide whether the tasks really fit. Pure functions.
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';
@@ -14,13 +14,13 @@ import { admitsByAffinity } from './plugins/node-affinity.ts';
 import { admitsByTaints } from './plugins/taint-toleration.ts';
 import { clearable, type VictimCell } from './preemption.ts';
 
-/** Nodes with this label value. */
+/** A topology domain: the nodes that have this value for the label. */
 export interface Domain {
   key: string;
   value: string;
 }
 
-/** What a node has of a resource, or would have. */
+/** Returns the amount of a resource that is, or could be made, available on a node. */
 type Room = (resource: string, slot: number) => number;
 
 const freeOn =
@@ -28,15 +28,15 @@ const freeOn =
   (resource, slot) =>
     snapshot.resource(resource)?.free[slot] ?? 0;
 
-/** From near to far. */
+/** The topology levels to try, from the smallest domain to the largest. */
 const topologyKeys = [rackLabel, zoneLabel];
-/** Domains of one level that are tried; beyond these the next level is. */
+/** The maximum number of domains to try at one topology level before moving on to the next. */
 const maxTries = 16;
 
 /**
- * Domains that may have room for `count` of such tasks, in the order to be tried: nearest level first, and in
- * it the one that would be filled up best. Undefined stands for the whole cell; a gang that must stay
- * within one domain of its `topologyKey` never gets it, and has no next level: all domains are tried.
+ * Returns the domains that may fit `count` such tasks, in the order to try them: racks before zones, and the
+ * tightest fit first within a level. A final undefined entry stands for the whole cluster. A gang with a
+ * `topologyKey` instead gets all fitting domains of that key, and no fallback.
  */
 export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: number): (Domain | undefined)[] {
   const fitting = (key: string): Domain[] => {
@@ -51,7 +51,10 @@ export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: num
   return [...topologyKeys.flatMap((key) => fitting(key).slice(0, maxTries)), undefined];
 }
 
-/** Domains of its `topologyKey` that could take `count` of such tasks if lesser ones left; those with most room now first. */
+/**
+ * Returns the domains of the gang's `topologyKey` that could fit `count` such tasks after preempting
+ * lower-priority tasks, sorted by most free capacity first.
+ */
 export function clearableDomains(
   cell: Pick<VictimCell, 'snapshot' | 'residents'>,
   task: SchedulingTask,
@@ -70,7 +73,7 @@ export function clearableDomains(
     .sort((left, right) => freeOf(right.value) - freeOf(left.value) || (left.value < right.value ? -1 : 1));
 }
 
-/** The task as it may go to this domain alone. */
+/** Returns a copy of the task with a node selector that restricts it to the domain. */
 export function withinDomain(task: SchedulingTask, domain: Domain | undefined): SchedulingTask {
   if (!domain) return task;
   const { key, value } = domain;
@@ -81,7 +84,7 @@ export function withinDomain(task: SchedulingTask, domain: Domain | undefined): 
   };
 }
 
-/** How many such tasks the cell could hold at most if nothing else were in it. */
+/** Returns an upper bound on how many such tasks would fit in the cluster if it were empty. */
 export function emptyCellCapacity(snapshot: Snapshot, task: SchedulingTask): number {
   let sum = 0;
   const most = mostOnNode(task, snapshot);
@@ -90,7 +93,10 @@ export function emptyCellCapacity(snapshot: Snapshot, task: SchedulingTask): num
   return sum;
 }
 
-/** By domain: how many of the tasks its nodes have resources for, those that refuse them left out. */
+/**
+ * Returns how many such tasks each domain has resources for, skipping nodes that the task cannot be scheduled
+ * on.
+ */
 function capacitiesIn(
   snapshot: Snapshot,
   task: SchedulingTask,
@@ -110,7 +116,10 @@ function capacitiesIn(
   return capacities;
 }
 
-/** One, of tasks that want the same port of it, or no other of their kind there. */
+/**
+ * Returns the maximum number of such tasks per node: 1 if they use a host port or have hostname anti-affinity
+ * to each other, otherwise unlimited.
+ */
 function mostOnNode({ ports, relations, identity }: SchedulingTask, { namespaces }: Snapshot): number {
   const isAlone = relations.far.some(
     ({ topologyKey, selector }) =>
@@ -119,7 +128,7 @@ function mostOnNode({ ports, relations, identity }: SchedulingTask, { namespaces
   return isAlone || ports.length > 0 ? 1 : Number.MAX_SAFE_INTEGER;
 }
 
-/** How many of the tasks one node has resources for. */
+/** Returns how many such tasks one node has resources for. */
 function capacityOf({ requests }: SchedulingTask, slot: number, room: Room): number {
   let capacity = Number.MAX_SAFE_INTEGER;
   for (const resource in requests)

@@ -1,18 +1,26 @@
-/** Where the members of each gang stand: decided on, bound, or through. Kept by the cluster state; told by job. */
+/**
+ * Tracks, for each job, which gang members are assumed, bound or succeeded. Maintained by the cluster state.
+ */
 
-/** Assumed: decided, and not confirmed by the API server yet. Who is on its way out counts no more. */
+/**
+ * The state of a gang member. `assumed` means scheduled but not yet confirmed by the API server. Terminating
+ * members are not tracked.
+ */
 export type Standing = 'assumed' | 'bound' | 'succeeded';
 
 export type GangCount = Readonly<Record<Standing, number>>;
 
 export class Gangs {
   readonly #standings = new Map<string, Map<string, Standing>>();
-  /** By uid of the member. */
+  /** The job of each gang member, by task UID. */
   readonly #jobs = new Map<string, string>();
-  /** By job: what its status says, as tasks that succeeded may be deleted. */
+  /**
+   * The number of succeeded tasks in each job's status, which is needed because succeeded tasks may be
+   * deleted.
+   */
   readonly #succeeded = new Map<string, number>();
 
-  /** Gives whether it is one more. */
+  /** Records a member's state and returns whether the member is new. */
   set(job: string, uid: string, standing: Standing): boolean {
     const members = this.#standings.get(job) ?? new Map<string, Standing>();
     const isNew = !members.has(uid);
@@ -30,7 +38,7 @@ export class Gangs {
     if (members?.size === 0) this.#standings.delete(job);
   }
 
-  /** Gives whether that is news. */
+  /** Records the job's number of succeeded tasks and returns whether it changed. */
   setSucceeded(job: string, count: number): boolean {
     const before = this.#succeeded.get(job) ?? 0;
     if (count > 0) this.#succeeded.set(job, count);
@@ -45,7 +53,7 @@ export class Gangs {
     return counts;
   }
 
-  /** The uids of those that hold something of a node. */
+  /** Yields the UIDs of the gang members that are assumed or bound to a node. */
   *placed(job: string): Iterable<string> {
     for (const [uid, standing] of this.#standings.get(job) ?? []) if (standing !== 'succeeded') yield uid;
   }

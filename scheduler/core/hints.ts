@@ -1,4 +1,7 @@
-/** Does an event give a refused task hope? Asks the filters that refused it (kube-scheduler's QueueingHint). */
+/**
+ * Decides whether a cluster event could make an unschedulable task schedulable, by consulting the filters
+ * that rejected it (kube-scheduler's QueueingHint).
+ */
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
@@ -9,7 +12,7 @@ import type { Profile } from './profile.ts';
 interface Question {
   event: ClusterEvent;
   task: SchedulingTask;
-  /** Names of the filters that refused nodes; none when there was no node to refuse. */
+  /** The names of the filters that rejected nodes for the task. Empty if the cluster had no nodes. */
   refusedBy: ReadonlySet<string>;
 }
 
@@ -28,7 +31,10 @@ export function givesHope(
   );
 }
 
-/** Could the task have room on that node if lesser ones left it, which it could not before? Judged by resources alone. */
+/**
+ * Reports whether the event may newly allow the task to fit on the node by preempting lower-priority tasks.
+ * Considers resources only.
+ */
 export function givesVictims(
   { filters }: Profile,
   cell: Pick<VictimCell, 'snapshot' | 'residents'>,
@@ -37,7 +43,7 @@ export function givesVictims(
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
     return false;
   const limit = victimLimit(priority);
-  // Who could be displaced was never in the way.
+  // The removal of a task that could have been preempted anyway opens no new option.
   if (event.type === 'TaskReleased' && event.priority !== undefined && event.priority < limit) return false;
   if (!filters.some(({ name, cleared }) => cleared && refusedBy.has(name))) return false;
   const { slot } = event;

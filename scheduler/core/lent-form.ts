@@ -1,12 +1,17 @@
 /**
- * A task as it would be on lent room: the same, but that its cpu and memory come from what others reserve and do not
- * use. To the core these are resources like others, so that all filters, scores and caches hold for both forms.
+ * Converts a task to request reclaimed resources: CPU and memory that other tasks request but do not use. The
+ * scheduler treats these as ordinary resources with different names, so all filters, scores and caches work
+ * for both forms.
  */
 import { asLent, lentNames, mayBorrow } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 
-/** Undefined when it may not go there, asks for nothing that can be lent, or no node has any. A gang never goes, nor does who has a reservation. */
+/**
+ * Returns the task with its CPU and memory requests converted to reclaimed resources. Returns undefined if
+ * the task may not use them, requests neither resource, or no node offers any. Gang members and tasks with a
+ * reservation never qualify.
+ */
 export function lentForm(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
   const { requests, gang, reservation, signature } = task;
   const { cpu = 0, memory = 0 } = requests;

@@ -1,4 +1,7 @@
-/** Scores that mean something only beside those of the other feasible nodes: from raw to 0 … 100 (kube-scheduler's NormalizeScore). */
+/**
+ * Normalizes raw scores to the range 0 to 100, relative to the other feasible nodes (kube-scheduler's
+ * NormalizeScore).
+ */
 
 import type { Snapshot } from './cell/snapshot.ts';
 import { feasible, type Plugin, type ScoreBounds } from './plugin.ts';
@@ -30,7 +33,7 @@ export function noBounds(): ScoreBounds {
   return { least: Number.POSITIVE_INFINITY, most: Number.NEGATIVE_INFINITY };
 }
 
-/** NaN is no score. */
+/** Extends the bounds to include a raw score. Ignores NaN, which means that the node has no score. */
 export function widen(bounds: ScoreBounds, raw: number): void {
   if (raw < bounds.least) bounds.least = raw;
   if (raw > bounds.most) bounds.most = raw;

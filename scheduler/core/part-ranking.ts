@@ -1,19 +1,21 @@
 /**
- * The best slot where whole domains open, close and change their worth with every placement. Slots that are alike to
- * spread and affinity lie together in small groups, each of which knows its best slot. What spread and affinity say is
- * said once per group: a decision reads one list and looks into very few groups, a placement touches one.
+ * Finds the best node when every placement can change the feasibility and score of whole topology domains.
+ * Nodes that are equivalent for topology spread and affinity are stored in small groups, each of which tracks
+ * its best node. Those plugins run once per group, so a decision scans the list of groups and opens only a
+ * few, and a placement updates one.
  *
- * Invariant: the slots of a group have one key, and between calls every group knows its best feasible slot. Ranks may
- * be renumbered between calls, as long as the order of the slots stays the same.
+ * Invariant: all nodes in a group have the same key, and between calls each group knows its best feasible
+ * node. Ranks may be renumbered between calls as long as the order of the nodes is preserved.
  */
 import { type Handicap, infeasible, type Ranking } from './score-tree.ts';
 
 export interface PartRules {
-  /** What the slots are told apart by: those of equal key are alike to `judge`. */
+  /** Returns the node's grouping key. `judge` must treat nodes with the same key identically. */
   keyOf(slot: number): string | number;
   /**
-   * Given a slot of each group, adds to `raises` by how much the values there are raised; `closed`: none is to be had.
-   * Groups that are closed already have no slot to ask about.
+   * Adds each group's score adjustment to `raises`, given one representative node per group, or sets it to
+   * `closed` if the group is infeasible. Groups that are already `closed` have no representative and must be
+   * skipped.
    */
   judge(slots: readonly number[], raises: number[]): void;
 }
@@ -26,19 +28,25 @@ interface Group {
 export const closed = Number.NEGATIVE_INFINITY;
 
 const nobody = -1;
-/** The more, the dearer is a change of the best one; the fewer, the more groups there are to judge. */
+/**
+ * The maximum number of nodes per group. Larger groups make it more expensive to find a new best node, and
+ * smaller groups mean more groups to evaluate.
+ */
 const groupSize = 32;
 
 export class PartRanking implements Ranking {
   readonly values: Float64Array;
   readonly #rules: PartRules;
-  /** By slot: the number of its group; nobody where the slot was never feasible. */
+  /** The group number of each node slot, or -1 if the node has never been feasible. */
   readonly #groupOf: Int32Array;
-  /** By key: numbers of the groups with room for another slot. */
+  /** The numbers of the groups that are not full, by grouping key. */
   readonly #open = new Map<string | number, Set<number>>();
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
-  /** By group: its best slot, or nobody, and the value of that; by how much it is raised in the decision under way. */
+  /**
+   * Indexed by group: its best node slot (-1 if none), that node's value, and the group's score adjustment in
+   * the current decision.
+   */
   readonly #firsts: number[] = [];
   readonly #tops: number[] = [];
   readonly #raises: number[] = [];
@@ -50,7 +58,8 @@ export class PartRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Of equal value it may still be another node, with another rank.
+    // Skip only infeasible slots. Even if the value is unchanged, the slot may now hold a different node with
+    // a different rank.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;
@@ -64,7 +73,7 @@ export class PartRanking implements Ranking {
       if (this.values[slot] !== infeasible) this.#enter(slot, rank);
   }
 
-  /** The slot may have another key now. */
+  /** Moves the node to another group if its grouping key has changed. */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
     if (group === nobody || this.#groups[group]!.key === this.#rules.keyOf(slot)) return;
@@ -99,7 +108,10 @@ export class PartRanking implements Ranking {
     return best;
   }
 
-  /** What this group gives spares the look into most of the others. */
+  /**
+   * Returns the group with the highest adjusted value. Searching it first allows most other groups to be
+   * skipped.
+   */
   #mostPromising(): number {
     const tops = this.#tops;
     const raises = this.#raises;
@@ -152,7 +164,7 @@ export class PartRanking implements Ranking {
     for (const slot of this.#groups[group]!.slots) this.#compare(group, slot, rank);
   }
 
-  /** Is it the best of its group? */
+  /** Makes the node its group's best node if it beats the current best. */
   #compare(group: number, slot: number, rank: Int32Array): void {
     const value = this.values[slot]!;
     const top = this.#tops[group]!;

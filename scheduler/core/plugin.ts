@@ -1,15 +1,15 @@
 /**
- * The plugin interface: kube-scheduler's extension points, in the order a task passes them. A plugin has a
- * name and implements any of them; `Profile` (profile.ts) collects the plugins of each point, and
- * `scheduleTask` (schedule.ts) calls them.
+ * The scheduler plugin interface: kube-scheduler's extension points, in the order in which a task passes
+ * through them. A plugin has a name and implements any of them. `Profile` (profile.ts) collects the plugins
+ * for each extension point, and `scheduleTask` (schedule.ts) calls them.
  *
- * Plugins work by columns, not node by node: a filter gets the verdicts of all nodes and marks those it
- * refuses; a scorer fills in the scores of all nodes. Plugins are pure: no clock, no randomness, no I/O.
+ * Plugins process all nodes in one call: a filter marks the nodes that it rejects, and a scorer fills in the
+ * score of every node. Plugins must be pure, with no clock, randomness or I/O.
  *
- * With `admits` and `scoreSlot` a plugin also answers for one node at a time, so that decisions of like
- * tasks are kept and only what changed is looked at again (class-index.ts). These two may depend on nothing
- * but the one node and what the task's signature covers (with `ledgerOf`: and sums over domains). A profile with a plugin that lacks them looks at
- * all nodes for every task: slower, and the same decisions.
+ * `admits` and `scoreSlot` evaluate a single node, which lets the scheduler cache results for equivalent
+ * tasks and reevaluate only changed nodes (class-index.ts). They may depend only on that node and the task's
+ * signature, plus per-domain counts if the plugin has `ledgerOf`. If any plugin lacks them, the scheduler
+ * scans all nodes for every task, which is slower but gives the same decisions.
  */
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { NodeChange } from './cell/node-facts.ts';
@@ -19,28 +19,34 @@ import type { TaskIdentity } from './cell/task-identity.ts';
 import type { Topology } from './cell/topology.ts';
 import type { DomainLedger } from './domain-ledger.ts';
 
-/** Verdict on a node nobody refused so far. */
+/** The filter result of a node that no filter has rejected so far. */
 export const feasible = 0;
-/** Verdict on a slot without a node. */
+/** The filter result of a slot that holds no node. */
 export const absent = 255;
 
-/** Where filters leave their marks; the mark of a plugin is its position among the filters plus 1. */
+/**
+ * The filter results of all nodes. A filter rejects a node by writing its mark, which is its index among the
+ * filters plus 1.
+ */
 export interface Verdicts {
-  /** By slot: `feasible`, `absent`, or the mark of the first filter that refused the node. */
+  /**
+   * The result for each node slot: `feasible`, `absent`, or the mark of the first filter that rejected the
+   * node.
+   */
   readonly column: Uint8Array;
-  /** The mark of the filter being called. It overwrites nothing but `feasible`. */
+  /** The mark of the filter being called. The filter may only overwrite `feasible` entries. */
   readonly mark: number;
 }
 
-/** Why one filter refuses one node. */
+/** A reason why a filter rejects a node. */
 export interface Rejection {
-  /** Follows a count of nodes: "insufficient cpu", "cordoned". */
+  /** A phrase that follows a node count in messages, such as "insufficient cpu" or "cordoned". */
   reason: string;
-  /** For a lack of some resource: how much. */
+  /** The missing amount, if the reason is an insufficient resource. */
   shortage?: Shortage;
 }
 
-/** Amounts in units of the resource (cpu in milli, everything else whole). */
+/** A node's shortfall of one resource. CPU is in millicores and everything else in whole units. */
 export interface Shortage {
   resource: string;
   missing: number;
@@ -48,91 +54,130 @@ export interface Shortage {
   allocatable: number;
 }
 
-/** A demand of a task that could be dropped. */
+/** A constraint that could be removed from a task to make it schedulable. */
 export interface Relaxation {
-  /** Which field, in one word. */
+  /** A one-word name for the affected field, such as `nodeSelector`. */
   kind: string;
-  /** `if the required node affinity were dropped`. */
+  /** The condition shown to users, such as `if the required node affinity were removed`. */
   text: string;
   change: (spec: Task['spec']) => Partial<Task['spec']>;
 }
 
-/** The lowest and the highest raw score of the feasible nodes; NaN is no score. */
+/** The lowest and highest raw scores among the feasible nodes. NaN scores are ignored. */
 export interface ScoreBounds {
   least: number;
   most: number;
 }
 
-/** Something happened that may help waiting tasks. */
+/** A cluster change that may make pending tasks schedulable. */
 export type ClusterEvent =
   | SlotEvent
-  /** Of tasks that use it; undefined: of all that use any. */
+  /**
+   * A change that affects the tasks using this claim. If `claim` is undefined, it affects all tasks that use
+   * any claim.
+   */
   | { type: 'ClaimChanged'; claim: string | undefined };
 
-/** It happened to a node, or on one. */
+/** A change to one node or to the tasks on it. */
 export type SlotEvent =
   | { type: 'NodeAdded'; slot: number }
   | { type: 'NodeChanged'; slot: number; changes: ReadonlySet<NodeChange> }
   | { type: 'NodeRemoved'; slot: number }
-  /** `identity` and `priority` absent: whose it was is not known. */
+  /**
+   * Resources were freed on the node. `identity` and `priority` are unset if the task that held them is
+   * unknown.
+   */
   | { type: 'TaskReleased'; slot: number; identity?: TaskIdentity; priority?: number }
   | { type: 'TaskPlaced'; slot: number; identity: TaskIdentity };
 
-/** The states are what a plugin works out once per task; undefined means it has no say in this task. */
+/**
+ * A scheduler plugin. It computes its filter state and score state once per task; an undefined state skips
+ * the plugin for that task.
+ */
 export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   readonly name: string;
-  /** `admits` and `scoreSlot` read only facts of the node itself, not what tasks hold of it. */
+  /**
+   * Whether `admits` and `scoreSlot` depend only on the node's own attributes, and not on the tasks on it.
+   */
   readonly readsNodeFactsOnly?: boolean;
-  /** It looks at labels of tasks, which signatures leave out: tasks of unlike labels are unlike then. */
+  /**
+   * Whether the plugin reads task labels. Signatures normally omit labels, so this puts tasks with different
+   * labels in different equivalence classes.
+   */
   readonly readsTaskLabels?: boolean;
-  /** Its answer for a node hangs on other nodes as well: `ledgerOf` belongs to it. */
+  /** Whether the result for a node also depends on other nodes. Such a plugin implements `ledgerOf`. */
   readonly readsOtherNodes?: boolean;
 
-  /** Why the task is not to be placed at all, as long as it is as it is. */
+  /**
+   * Returns a reason to keep the task out of the scheduling queue until the task changes, or undefined to
+   * admit it.
+   */
   preEnqueue?(task: SchedulingTask): string | undefined;
-  /** Which waiting task goes first (as Array.sort). Exactly one plugin of a profile has it. */
+  /**
+   * Compares two pending tasks for queue order, as for Array.sort. Exactly one plugin in a profile implements
+   * it.
+   */
   queueSort?(left: SchedulingTask, right: SchedulingTask): number;
 
   preFilter?(task: SchedulingTask, snapshot: Snapshot): FilterState | undefined;
-  /** Marks the nodes the task cannot run on. Called with the state of `preFilter`. */
+  /** Marks the nodes that the task cannot run on. Receives the state returned by `preFilter`. */
   filter?(state: FilterState, snapshot: Snapshot, verdicts: Verdicts): void;
-  /** `filter` for one slot: true where it leaves the node alone. */
+  /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**
-   * Of a filter that minds what tasks hold of a node: the state that tells whether it would do if they left. Undefined: it
-   * would. Preemption does the sums itself.
+   * For filters that depend on the tasks on a node: returns the state for checking whether the node would
+   * pass after those tasks are preempted. Undefined means that it always would. Preemption checks resource
+   * totals separately.
    */
   cleared?(state: FilterState): FilterState | undefined;
-  /** Every reason why `filter` refuses that node, at least one. Belongs to `filter`. */
+  /**
+   * Returns every reason why `filter` rejects the node, and at least one. Must be implemented together with
+   * `filter`.
+   */
   explain?(state: FilterState, snapshot: Snapshot, slot: number): Rejection[];
-  /** What the task could do without so that `filter` refuses fewer nodes; guesses, to be tried. Scores refuse nobody. */
+  /**
+   * Suggests constraints that could be removed from the task so that `filter` rejects fewer nodes. The caller
+   * verifies each suggestion by simulation. Scorers need none, because they never reject a node.
+   */
   relax?(task: Task, snapshot: Snapshot, asked: SchedulingTask): Relaxation[];
-  /** Could this event make nodes acceptable that `filter` refused? (KEP-4247, QueueingHint.) Absent: always. */
+  /**
+   * Reports whether the event could make a node pass that `filter` rejected (KEP-4247, QueueingHint). If
+   * unset, every event counts.
+   */
   hint?(event: SlotEvent, task: SchedulingTask, snapshot: Snapshot): boolean;
 
-  /** What `score` needs to know; `verdicts` tells which nodes are feasible. */
+  /** Computes the state that `score` needs. `verdicts` shows which nodes passed the filters. */
   preScore?(task: SchedulingTask, snapshot: Snapshot, verdicts: Uint8Array): ScoreState | undefined;
-  /** Fills in 0 (worst) to 100 (best) for the feasible slots; the others do not matter. */
+  /** Writes a score from 0 (worst) to 100 (best) for each feasible node slot. Other slots are ignored. */
   score?(state: ScoreState, snapshot: Snapshot, scores: Float64Array): void;
-  /** What the score of that node comes from, in a few words: "2 of its job's tasks there". Belongs to `score`. */
+  /**
+   * Briefly explains the node's score, such as "2 of the job's tasks on this node". Must be implemented
+   * together with `score`.
+   */
   explainScore?(state: ScoreState, snapshot: Snapshot, slot: number): string;
-  /** `score` for one slot, to the last bit. */
+  /** The single-node form of `score`. Must return exactly the same value. */
   scoreSlot?(state: ScoreState, snapshot: Snapshot, slot: number): number;
-  /** With it, `scoreSlot` gives raw scores, and this what they come to beside those of the other feasible nodes. */
+  /**
+   * Normalizes a raw score relative to the other feasible nodes. If this is implemented, `scoreSlot` returns
+   * raw scores.
+   */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * For plugins that read other nodes: what they know of domains, kept up to date while the state is kept.
-   * Slots of one part (`partOf`) then get the same answer of `admits` and of `scoreSlot`.
+   * For plugins that read other nodes: returns their per-domain counts, which the scheduler keeps current
+   * while it caches the state. Nodes with the same `partOf` key must get the same results from `admits` and
+   * `scoreSlot`.
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * Of a scorer whose state is not the same for all tasks of a signature (it counts the task's own job):
-   * the slots that may score less than 100, as keys. All others score 100, none more.
+   * For scorers whose state differs between tasks with the same signature, because it depends on the task's
+   * job: returns a map whose keys are the node slots that may score below 100. All other nodes score exactly
+   * 100.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * Of another such scorer: topologies such that slots in the same domains of all of them score the same. For tasks
-   * of one signature always the same ones, or, when their jobs do not matter, none.
+   * An alternative to `exceptions` for job-dependent scorers: returns topologies such that nodes in the same
+   * domain of each get the same score. Tasks with the same signature must always get the same topologies, or
+   * none if their job is irrelevant.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

@@ -83,7 +83,7 @@ describe('a node', () => {
     await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(task('third', milli('600'))) });
     await eventually('the third waits', async () => {
       const { status } = await cluster.json<Task>('get', 'task/third');
-      return status.pending?.message.includes('without a GPU that has 600 milli free');
+      return status.pending?.message.includes('without a single GPU that has 600 thousandths free');
     });
     expect((await run('fourth', milli('400'))).spec.devices).toBeDefined();
   });

@@ -26,7 +26,9 @@ describe('the devices of a task', () => {
     const cell = new Cell(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
     expect(cell.decide(gpus(600)).node).toBe('n1');
     cell.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
-    expect(cell.answer(gpus(600))).toBe('0/1 nodes are available: 1 without a GPU that has 600 milli free');
+    expect(cell.answer(gpus(600))).toBe(
+      '0/1 nodes are available: 1 without a single GPU that has 600 thousandths free',
+    );
     expect(cell.decide(gpus(400)).node).toBe('n1');
   });
 

@@ -55,10 +55,10 @@ describe('what a score comes from is said in words', () => {
       ?.scores.find((score) => score.plugin === plugin)?.why;
 
   it.each<[plugin: string, task: TaskWords, words: string]>([
-    ['JobSpreading', { job: 'web' }, "2 of its job's tasks there, 2 where most are"],
-    ['DomainSpreading', { job: 'web' }, `2 of its job's tasks in its ${zone}, 2 where most are`],
-    ['BestFit', { requests: { cpu: '1', memory: '2Gi' } }, 'cpu 75 %, memory 25 % used with it there'],
-    ['TaintToleration', {}, '1 taints that it would rather avoid'],
+    ['JobSpreading', { job: 'web' }, "2 of the job's tasks on this node (highest: 2)"],
+    ['DomainSpreading', { job: 'web' }, `2 of the job's tasks in the same ${zone} (highest: 2)`],
+    ['BestFit', { requests: { cpu: '1', memory: '2Gi' } }, 'cpu 75 %, memory 25 % allocated with this task'],
+    ['TaintToleration', {}, '1 untolerated PreferNoSchedule taints'],
     [
       'TopologySpread',
       {
@@ -73,7 +73,7 @@ describe('what a score comes from is said in words', () => {
           },
         ],
       },
-      `2 like tasks in its ${zone}`,
+      `2 matching tasks in the same ${zone}`,
     ],
     [
       'InterTaskAffinity',
@@ -86,7 +86,7 @@ describe('what a score comes from is said in words', () => {
           },
         },
       },
-      'preferences for and against the tasks around it add up to 14',
+      'pod affinity and anti-affinity weights sum to 14',
     ],
     [
       'NodeAffinity',
@@ -127,9 +127,11 @@ describe('what a score comes from is said in words', () => {
     const spread = new Profile(pluginSets.get('spread'));
     const segregate = new Profile(pluginSets.get('segregate'));
     const task = { requests: { cpu: '1', memory: '2Gi' } };
-    const used = 'cpu 75 %, memory 25 % used with it there';
+    const used = 'cpu 75 %, memory 25 % allocated with this task';
     expect(whyOn(cell, 'n1', 'LeastAllocated', task, spread)).toBe(used);
     expect(whyOn(cell, 'n1', 'BalancedAllocation', task, spread)).toBe(used);
-    expect(whyOn(cell, 'n1', 'LifeSegregation', task, segregate)).toBe('1 tasks there live long, 0 end soon');
+    expect(whyOn(cell, 'n1', 'LifeSegregation', task, segregate)).toBe(
+      '1 long-running and 0 batch tasks on this node',
+    );
   });
 });

@@ -113,7 +113,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('big'))).toBe('n2');
     cell.state.claims.setVolume(volumeOf('other', 'n2'));
     expect(cell.answer(mounts('big'))).toBe(
-      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 without a place for volumes; closest n1 needs 2Gi more ephemeral-storage (8Gi asked, 6Gi in all)',
+      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 unable to provision local volumes; closest n1 needs 2Gi more ephemeral-storage (8Gi asked, 6Gi in all)',
     );
   });
 
@@ -139,10 +139,10 @@ describe('a task with claims', () => {
 
   it.each([
     ['does not exist', undefined],
-    ['has no volume, and its class makes none', { storageClassName: 'fast' }],
+    ['is unbound and has no StorageClass that provisions local volumes', { storageClassName: 'fast' }],
     ['asks for a volume of many nodes', { accessModes: ['ReadWriteMany' as const] }],
     ['wants a block device, and nodes give none', { volumeMode: 'Block' as const }],
-    ['waits for its volume', { volumeName: 'somewhere' }],
+    ['is waiting to be bound to the volume in spec.volumeName', { volumeName: 'somewhere' }],
   ])('waits while the claim %s', (problem, spec) => {
     if (spec) cell.state.claims.setClaim(claimOf('data', spec));
     expect(cell.answer(mounts('data'))).toBe(
@@ -154,7 +154,9 @@ describe('a task with claims', () => {
     cell.state.claims.setClaim(claimOf('own', { accessModes: ['ReadWriteOncePod'] }));
     cell.state.claims.setVolume(volumeOf('own', 'n1'));
     cell.run('holder', 'n1', mounts('own'));
-    expect(cell.answer(mounts('own'))).toContain('claim own has a task already');
+    expect(cell.answer(mounts('own'))).toContain(
+      'claim own is ReadWriteOncePod and already in use by another task',
+    );
     cell.state.removeTask('uid-of-holder');
     expect(cell.answer(mounts('own'))).toBe('n1');
   });

@@ -1,8 +1,10 @@
 /**
- * The claims tasks mount, and where their volumes are. Part of the node table.
+ * Tracks the PersistentVolumeClaims that tasks mount and the nodes that hold their volumes. Part of the node
+ * table.
  *
- * Invariant: a claim without a volume is, from the first task placed with it, where that task is: the API server
- * makes the volume there with the bind. As long as nobody has seen the volume, its space counts as taken.
+ * Invariant: an unbound claim is tied to the node of the first task placed with it, because the API server
+ * provisions the volume there during the bind. Its disk space counts as allocated even before the scheduler
+ * sees the volume.
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import {
@@ -14,24 +16,26 @@ import {
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 
-/** What a claim means for a task that is to be placed. Equal states are equal as JSON. */
+/**
+ * The constraints that a PersistentVolumeClaim puts on scheduling. Equal states serialize to the same JSON.
+ */
 export interface ClaimState {
-  /** Where its volume is, or will be. */
+  /** The node on which the claim's volume exists or will be provisioned. */
   node?: string;
-  /** Of the disk: what must be set aside for the volume that is made for it. */
+  /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
-  /** Why no task can have it now; follows its name. */
+  /** Why no task can use the claim now, phrased to follow the claim's name. */
   problem?: string;
 }
 
-/** Takes bytes of a node's disk, or with a negative number gives them back. */
+/** Allocates disk space on a node, or releases it if `bytes` is negative. */
 export type ChargeDisk = (node: string, bytes: number) => void;
 
 interface Use {
   node: string;
   claimUid: string | undefined;
   tasks: number;
-  /** Counted as taken for a volume nobody has seen yet. */
+  /** The bytes charged to the node for a volume that the scheduler has not seen yet. */
   bytes: number;
 }
 
@@ -39,10 +43,13 @@ export class ClaimTable {
   readonly #charge: ChargeDisk;
   readonly #claims = new Map<string, PersistentVolumeClaim>();
   readonly #volumes = new Map<string, PersistentVolume>();
-  /** By the key and uid of their claim: a retained volume still names a deleted claim, and a new claim can have that name. */
+  /**
+   * The volumes by claim key and claim UID. The UID is needed because a retained volume still refers to a
+   * deleted claim, whose name a new claim can reuse.
+   */
   readonly #bound = new Map<string, PersistentVolume>();
   readonly #provisioners = new Map<string, string>();
-  /** Tasks that are placed, by claim. */
+  /** The use of each claim by placed tasks, by claim key. */
   readonly #uses = new Map<string, Use>();
 
   constructor(charge: ChargeDisk) {
@@ -51,22 +58,24 @@ export class ClaimTable {
 
   of(key: string): ClaimState {
     const claim = this.#claims.get(key);
-    if (!claim) return { problem: 'does not exist' };
+    if (!claim) return { problem: 'not found' };
     const { metadata, spec } = claim;
     if (metadata.deletionTimestamp !== undefined) return { problem: 'is being deleted' };
     const use = this.#uses.get(key);
-    if (use && spec.accessModes.includes('ReadWriteOncePod')) return { problem: 'has a task already' };
+    if (use && spec.accessModes.includes('ReadWriteOncePod'))
+      return { problem: 'is ReadWriteOncePod and already in use by another task' };
     const volume = this.#bound.get(boundKey(key, metadata.uid));
     const node = volume ? placeOf(volume) : use?.node;
     if (node !== undefined) return { node };
-    if (volume) return { problem: 'has a volume that no node can mount' };
-    if (spec.volumeName !== undefined) return { problem: 'waits for its volume' };
+    if (volume) return { problem: 'is bound to a volume that no node can mount' };
+    if (spec.volumeName !== undefined)
+      return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
     const more = wantsMore(claim);
     if (more !== undefined) return { problem: more };
     if (this.#provisioners.get(spec.storageClassName ?? '') !== localProvisioner)
-      return { problem: 'has no volume, and its class makes none' };
+      return { problem: 'is unbound and has no StorageClass that provisions local volumes' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
-      return { problem: 'asks for a volume of many nodes' };
+      return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
     return { bytes: bytesOf(spec.resources.requests) };
   }
 
@@ -86,7 +95,10 @@ export class ClaimTable {
     this.#provisioners.delete(metadata.name);
   }
 
-  /** Gives the key of the claim it is for; undefined: it is nobody's. */
+  /**
+   * Adds or updates a volume. Returns the key of the claim that it is bound to, or undefined if it is
+   * unbound.
+   */
   setVolume(volume: PersistentVolume): string | undefined {
     const before = this.#volumes.get(volume.metadata.name);
     if (before) this.removeVolume(before);
@@ -111,14 +123,14 @@ export class ClaimTable {
     return key;
   }
 
-  /** A task with the claim is placed on the node. */
+  /** Records that a task using the claim was placed on the node. */
   take(key: string, node: string): void {
     const use = this.#uses.get(key) ?? this.#firstUse(key, node);
     use.tasks++;
     this.#uses.set(key, use);
   }
 
-  /** That task is gone, or was never there. */
+  /** Records that a task using the claim was removed or its placement was rolled back. */
   release(key: string): void {
     const use = this.#uses.get(key);
     if (!use || --use.tasks > 0) return;

@@ -1,6 +1,7 @@
 /**
- * Tasks of one class are decided alike: of one signature, concerned by the same terms of the tasks on nodes, and
- * their claims being where they are. Holds for the moment.
+ * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision: they
+ * have the same signature, match the same affinity terms of placed tasks, and have claims in the same state.
+ * The key is only valid for the current snapshot.
  */
 import type { SchedulingTask } from './scheduling-task.ts';
 import type { Snapshot } from './snapshot.ts';

@@ -1,12 +1,18 @@
-/** On which nodes the attempts of each piece of work failed: a memory with an end, which forgets the oldest work. */
+/**
+ * Records the nodes on which each task index of a job has failed. The history is bounded and drops the oldest
+ * entries first.
+ */
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 
-/** Pieces of work remembered. */
+/** The maximum number of task indexes for which failures are remembered. */
 const maxWorks = 10_000;
 
 export class CrashRecord {
-  /** By work, node and uid of the attempt: the same is told again and again. */
+  /**
+   * The UIDs of failed attempts, by task index and node. Storing UIDs avoids counting a repeatedly reported
+   * failure twice.
+   */
   readonly #nodes = new Map<string, Map<string, Set<string>>>();
 
   note(work: string, node: string, uid: string): void {
@@ -16,13 +22,16 @@ export class CrashRecord {
     if (this.#nodes.size > maxWorks) this.#nodes.delete(this.#nodes.keys().next().value ?? '');
   }
 
-  /** Failed attempts by node. */
+  /** Returns the number of failed attempts on each node. */
   of(work: string): Iterable<readonly [node: string, attempts: number]> {
     return [...(this.#nodes.get(work) ?? [])].map(([node, uids]) => [node, uids.size]);
   }
 }
 
-/** What an attempt is an attempt at: the index of a job. Undefined for a task of its own. */
+/**
+ * Returns a key shared by all attempts of a task: its owner's UID and its index. Returns undefined for a
+ * standalone task.
+ */
 export function workOf(task: Task): string | undefined {
   const owner = controllerOf(task)?.uid;
   const { index } = task.spec;
@@ -37,7 +46,10 @@ const toldToGo: ReadonlySet<string> = new Set([
   'NodeShutdown',
 ]);
 
-/** It failed by itself there; one that was told to go did not. */
+/**
+ * Reports whether the task failed on its own, rather than being evicted, moved, preempted or shut down with
+ * its node.
+ */
 export function hasCrashed({ status }: Task): boolean {
   return status.phase === 'Failed' && !toldToGo.has(status.reason ?? '');
 }

@@ -1,11 +1,11 @@
 /**
- * A rolling hash over decisions in their order: two runs with the same hash decided the same. Proof of
- * determinism, and a cheap comparison of builds on a recorded log. FNV-1a, 32 bits.
+ * A rolling 32-bit FNV-1a hash of the scheduling decisions in order. Two runs with the same hash made the
+ * same decisions, which verifies determinism and compares builds cheaply on a recorded log.
  */
 export class DecisionHash {
   #state = 0x811c9dc5;
 
-  /** `node` undefined: the task fits nowhere. */
+  /** Adds a decision to the hash. `node` is undefined if the task was unschedulable. */
   add(taskKey: string, node: string | undefined): void {
     const text = `${taskKey}>${node ?? ''}\n`;
     let state = this.#state;

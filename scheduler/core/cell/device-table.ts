@@ -1,9 +1,9 @@
-/** The GPUs of each slot, and what tasks have of them. Part of the node table. */
+/** Tracks each node's GPUs and the shares that tasks use. Part of the node table. */
 import { type DeviceShares, freeOf } from '../../../api/kinds/tasks/devices.ts';
 
 interface SlotDevices {
   names: readonly string[];
-  /** Of the tasks there, those that have devices. */
+  /** The GPU shares of each task on the node that uses GPUs. */
   shares: readonly DeviceShares[];
   free: readonly number[];
 }
@@ -17,7 +17,7 @@ export class DeviceTable {
     return (this.#bySlot[slot] ?? none).names;
   }
 
-  /** `returned`: as if these shares had been given back. */
+  /** Returns the free thousandths of each GPU on the node, treating the `returned` shares as released. */
   free(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {
     const { names, shares, free } = this.#bySlot[slot] ?? none;
     if (!returned || returned.size === 0) return free;

@@ -1,24 +1,34 @@
 /**
- * Expected fragmentation (Weng et al., USENIX ATC'23): how much of a node's free GPU capacity a task drawn
- * from the workload could not use. Amounts are thousandths of a GPU.
+ * Computes expected fragmentation (Weng et al., USENIX ATC'23): the amount of a node's free GPU capacity that
+ * a random task from the workload could not use. Amounts are in thousandths of a GPU.
  *
- * For one typical task: all that is free, if the node cannot take the task; else what is free on devices
- * too full for it. The node's value is the mean over the typical tasks, weighted by how often they come.
+ * For one typical task, this is all free capacity if the task does not fit on the node, and otherwise the
+ * free capacity of the GPUs that are too full for it. The node's value is the mean over the typical tasks,
+ * weighted by frequency.
  */
 
 export interface TypicalTask {
   cpuMilli: number;
-  /** How many devices, and thousandths of each. */
+  /** The number of GPUs that the task needs. `gpuMilli` is the thousandths that it needs of each. */
   gpus: number;
   gpuMilli: number;
-  /** Of all tasks of the workload; those of one object add up to 1 at most, the rest can use no GPU there. */
+  /**
+   * The fraction of the workload's tasks that have this shape. The fractions for a node sum to at most 1; the
+   * remaining tasks cannot use its GPUs.
+   */
   share: number;
 }
 
-/** Shapes that make up this share of a workload stand for all of it. */
+/**
+ * The most common task shapes that together make up this fraction of the workload are taken to represent all
+ * of it.
+ */
 const popularity = 0.95;
 
-/** The most frequent of them, until they stand for the workload; their shares add up to 1. */
+/**
+ * Returns the most common task shapes that represent the workload, with their frequencies normalized to sum
+ * to 1.
+ */
 export function typicalShares<T extends { count: number }>(shapes: Iterable<T>): [T, number][] {
   const frequent = [...shapes].sort((left, right) => right.count - left.count);
   const all = frequent.reduce((sum, { count }) => sum + count, 0);
@@ -32,13 +42,16 @@ export function typicalShares<T extends { count: number }>(shapes: Iterable<T>):
   return typical.map((shape) => [shape, shape.count / total]);
 }
 
-/** For nodes that the same typical tasks can go to. */
+/** Computes expected fragmentation for nodes that accept the same set of typical tasks. */
 export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;
-  /** The thousandths per device that typical tasks ask for. */
+  /** The distinct per-GPU requests of the typical tasks, in thousandths. */
   readonly #sizes: readonly number[];
-  /** By size, in the call under way: devices that have as much free, and what is free on the others. */
+  /**
+   * Scratch buffers, indexed by request size: the number of GPUs with at least that much free, and the free
+   * capacity of the other GPUs.
+   */
   readonly #devices: Int32Array;
   readonly #scraps: Int32Array;
 
@@ -50,7 +63,9 @@ export class ExpectedFragmentation {
     this.#scraps = new Int32Array(this.#sizes.length);
   }
 
-  /** `free`: of each device. */
+  /**
+   * Returns a node's expected fragmentation, given its free millicores and the free thousandths of each GPU.
+   */
   of(cpuFree: number, free: ArrayLike<number>): number {
     const all = this.#countDevices(free);
     if (all === 0) return 0;
@@ -62,7 +77,7 @@ export class ExpectedFragmentation {
     return amount;
   }
 
-  /** Fills in `#devices` and `#scraps`; gives what is free on all devices. */
+  /** Fills in `#devices` and `#scraps`, and returns the total free capacity of all GPUs. */
   #countDevices(free: ArrayLike<number>): number {
     let all = 0;
     for (let device = 0; device < free.length; device++) all += free[device]!;

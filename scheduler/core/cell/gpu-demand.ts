@@ -1,17 +1,18 @@
 /**
- * What the tasks of the cell that have GPUs ask for, as the workload to expect more of. Part of the node table.
+ * Tracks the requests of the cluster's GPU tasks as a forecast of future GPU demand. Part of the node table.
  *
- * Invariant: `typicals` stays the same object until `change` gives true; it is drawn up anew when half as many
- * tasks as it was drawn from have come or gone, so that a cell in motion is not judged anew for every task.
+ * Invariant: `typicals` remains the same object until `change` returns true. It is recomputed once the number
+ * of added and removed tasks reaches half of the task count that it was computed from, so that a busy cluster
+ * does not rescore all nodes for every task.
  */
 import type { Affinity } from '../../../api/kinds/tasks/task-spec.ts';
 import { typicalShares } from './expected-fragmentation.ts';
 
-/** Tasks of equal key are alike to whoever looks at GPUs. */
+/** The shape of a GPU task. Tasks with the same key are equivalent for GPU scoring. */
 export interface GpuDemand {
   readonly key: string;
   readonly cpuMilli: number;
-  /** Thousandths of GPUs, as the task asks for them. */
+  /** The task's GPU request, in thousandths of a GPU. */
   readonly milli: number;
   readonly nodeSelector: Readonly<Record<string, string>>;
   readonly nodeAffinity: NonNullable<Affinity['nodeAffinity']>;
@@ -19,7 +20,7 @@ export interface GpuDemand {
 
 export interface TypicalDemand {
   demand: GpuDemand;
-  /** Of all tasks with GPUs. */
+  /** The fraction of all GPU tasks that have this shape. */
   share: number;
 }
 
@@ -29,7 +30,7 @@ export class GpuDemandMix {
   #total = 0;
   #changesLeft = 1;
 
-  /** So many such tasks more; fewer, where negative. Gives whether the typical ones were drawn up anew. */
+  /** Adds (1) or removes (-1) a task of this shape. Returns whether `typicals` was recomputed. */
   change(demand: GpuDemand, count: 1 | -1): boolean {
     const known = this.#counts.get(demand.key) ?? { demand, count: 0 };
     known.count += count;

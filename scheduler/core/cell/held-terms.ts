@@ -1,12 +1,12 @@
 /**
- * The affinity terms of the tasks that run, counted, so that it is quickly known which of them concern a task
- * that comes. Found by one label they ask for: most terms ask for a label of one value.
+ * Indexes the affinity terms of placed tasks, with reference counts, to quickly find the terms that select a
+ * new task. Most terms require one label to have one value, so that label is the index key.
  */
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import { type HeldTerm, selects, type TaskIdentity } from './task-identity.ts';
 
 const none: readonly HeldTerm[] = [];
-/** Index of terms that ask for no label of one value. */
+/** The index key for terms that do not require any label to have a single value. */
 const anyLabel = '';
 
 export class HeldTerms {
@@ -34,7 +34,7 @@ export class HeldTerms {
     }
   }
 
-  /** Those that select the task, in the order of their keys. */
+  /** Returns the affinity terms that select the task, sorted by key. */
   selecting(task: TaskIdentity, namespaces: ReadonlyMap<string, Labels>): readonly HeldTerm[] {
     if (this.#index.size === 0) return none;
     const found: HeldTerm[] = [];

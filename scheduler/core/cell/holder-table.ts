@@ -1,13 +1,13 @@
 /**
- * What is where: per key (a port, a job), how many tasks have it on each slot. More than one task may have the
- * same port on a slot where an agent reports what should not be.
+ * Counts, for each key (such as a host port or a job), the tasks that hold it on each node slot. A port's
+ * count can exceed 1 if a node agent reports conflicting tasks.
  */
 import { emptyTally, RunningTally, type Tally } from './tally.ts';
 
 export class HolderTable {
   readonly #holders = new Map<string, RunningTally>();
 
-  /** Tasks by slot. */
+  /** Returns the number of tasks that hold the key on each node slot. */
   holders(key: string): Tally {
     return this.#holders.get(key) ?? emptyTally;
   }

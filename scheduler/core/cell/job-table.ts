@@ -1,32 +1,32 @@
 /**
- * Where the tasks of each job are: how many on each slot, and in each domain of the topologies somebody asked
- * about, counted once and then kept up task by task. Part of the node table.
+ * Counts each job's tasks per node slot and per topology domain. A topology is counted on first use and then
+ * updated incrementally. Part of the node table.
  *
- * Invariant: counts of domains are those that counting anew would give; nodes outside all domains are domain -1
- * together.
+ * Invariant: the per-domain counts equal a full recount. Nodes that belong to no domain are counted together
+ * as domain -1.
  */
 import { HolderTable } from './holder-table.ts';
 import { RunningTally, type Tally } from './tally.ts';
 import type { Topology } from './topology.ts';
 
 interface Counted {
-  /** Changes of topology there had been. */
+  /** The value of `topologyChanges` when the counts were computed. */
   asOf: number;
   byDomain: RunningTally;
 }
 
 export class JobTable {
-  /** Those with tasks that are worth more or less as victims than the change log says. */
+  /** The jobs whose tasks' preemption cost has changed in a way that the change log does not show yet. */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();
   readonly #domains = new Map<string, Map<Topology, Counted>>();
 
-  /** Tasks of the job by slot. */
+  /** Returns the number of the job's tasks on each node slot. */
   holders(job: string): Tally {
     return this.#holders.holders(job);
   }
 
-  /** Tasks of the job by domain. */
+  /** Returns the number of the job's tasks in each topology domain. */
   inDomains(job: string, topology: Topology, topologyChanges: number): Tally {
     let counts = this.#domains.get(job);
     if (!counts) this.#domains.set(job, (counts = new Map()));

@@ -1,11 +1,13 @@
-/** Which nodes are machines that go when nothing runs there, and when they came. */
+/**
+ * Records which nodes are autoscaled machines, which are removed when idle, and when each joined the cluster.
+ */
 
 export class MachineTimes {
-  /** By slot, in ms since the epoch; absent for nodes that stay. */
+  /** The join time in milliseconds since the epoch, by node slot. Permanent nodes have no entry. */
   readonly #joinedMs = new Map<number, number>();
   readonly #onKind: () => void;
 
-  /** `onKind`: there are such machines now, or none any more. */
+  /** `onKind` is called when the first autoscaled machine is added and when the last is removed. */
   constructor(onKind: () => void) {
     this.#onKind = onKind;
   }

@@ -1,4 +1,7 @@
-/** A node as the core sees it, and which changes of a node can help a waiting task. */
+/**
+ * Extracts the scheduling-relevant fields of a Node, and determines which node changes can make a pending
+ * task schedulable.
+ */
 
 import type { Node, Taint } from '../../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
@@ -10,20 +13,26 @@ import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 
 export interface NodeFacts {
   name: string;
-  /** cpu in milli, everything else in whole units; with what can be lent, by its own names. */
+  /**
+   * CPU is in millicores and everything else in whole units. Reclaimed resources are included under their own
+   * resource names.
+   */
   allocatable: ResourceAmounts;
-  /** Names of its GPUs. */
+  /** The names of the node's GPUs. */
   devices: readonly string[];
-  /** Images it has, by their names in the normal form, and their bytes. */
+  /** The size in bytes of each image on the node, by normalized image name. */
   images: ReadonlyMap<string, number>;
   labels: Labels;
   taints: readonly Taint[];
-  /** Cordoned: `spec.unschedulable`. */
+  /** Whether the node is cordoned (`spec.unschedulable`). */
   unschedulable: boolean;
   ready: boolean;
-  /** Whether volumes can be made for claims. */
+  /** Whether the node can provision local volumes for PersistentVolumeClaims. */
   givesVolumes: boolean;
-  /** Of a machine of a pool, which goes when nothing runs there: when it came, in ms since the epoch. */
+  /**
+   * The time at which the node joined, in milliseconds since the epoch. Only set for node pool machines,
+   * which are removed when idle.
+   */
   joinedMs?: number;
 }
 
@@ -50,7 +59,10 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
   };
 }
 
-/** The changes that can make room; a node that only got worse gives none. */
+/**
+ * Returns the node changes that could make a pending task schedulable. Changes that only restrict the node
+ * are omitted.
+ */
 export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet<NodeChange> {
   const changes = new Set<NodeChange>();
   if (grew(before.allocatable, after.allocatable) || differ(before.devices, after.devices))

@@ -1,13 +1,14 @@
 /**
- * Which of equal nodes goes first. One order for all schedulers would send them all to the same node at the same
- * time, each but one in vain; so those beside the default one each have an order of their own, drawn from their
- * names, and always the same.
+ * Defines the order that breaks ties between equally good nodes. With one shared order, concurrent schedulers
+ * would all pick the same node and all but one would conflict. Each non-default scheduler therefore has its
+ * own stable order, derived from its name.
  *
- * Invariant: how two names compare depends on nothing else, so nodes that come or go leave the others in order.
+ * Invariant: the order of two node names depends on nothing else, so adding or removing nodes does not
+ * reorder the others.
  */
 import { DecisionHash } from './decision-hash.ts';
 
-/** As Array.sort has it; 0 for equal names alone. */
+/** A comparator for node names, as for Array.sort. Returns 0 only for equal names. */
 export type NodeOrder = (left: string, right: string) => number;
 
 export const byName: NodeOrder = (left, right) => (left < right ? -1 : Number(left > right));

@@ -1,10 +1,10 @@
 /**
- * All nodes as a structure of arrays: one row (slot) per node, one typed array per fact.
- * Written by the cluster state (watch events, assumed binds), read by plugins as a Snapshot.
+ * Stores all nodes as a structure of arrays, with one row (slot) per node and one typed array per attribute.
+ * The cluster state writes it from watch events and assumed binds, and plugins read it as a Snapshot.
  *
- * Invariants: a node keeps its slot for life; `used` is the sum of the footprints charged and not yet
- * discharged; free = allocatable − used. Tasks may be charged to a node that is not known yet (their
- * watch event came first) or not any more: the slot then exists without being `present`.
+ * Invariants: a node keeps its slot until it is removed; `used` is the sum of the task footprints currently
+ * charged; free = allocatable − used. A task can be charged to a node that has not been seen yet (its watch
+ * event arrived first) or was removed. The slot then exists but is not `present`.
  */
 
 import { chooseDevices, type DeviceShares, gpuMilli, sharesOf } from '../../../api/kinds/tasks/devices.ts';
@@ -32,7 +32,9 @@ import { UnitTable } from './unit-table.ts';
 
 const firstCapacity = 64;
 
-/** A reader that is further behind does better to read the whole table. */
+/**
+ * The length of the change log. For a reader that falls further behind, rereading the whole table is cheaper.
+ */
 const changesKept = (capacity: number): number => 2 * Math.max(1024, capacity);
 
 export class NodeTable implements Snapshot {
@@ -58,12 +60,15 @@ export class NodeTable implements Snapshot {
   shortLived = new Int32Array(firstCapacity);
   changes = 0;
   layout = 0;
-  /** The slots of the last changes, a ring: change n is at n modulo its length, a power of two. */
+  /**
+   * A ring buffer of the node slots that changed most recently. Change n is at index n modulo the length,
+   * which is a power of two.
+   */
   #log = new Int32Array(changesKept(firstCapacity));
   #logTasks: (TaskChange | undefined)[] = [];
   #logStart = 0;
   #capacity = firstCapacity;
-  /** Tasks and volumes charged per slot. */
+  /** The number of tasks and volumes charged to each node slot. */
   #tasks = new Int32Array(firstCapacity);
   #rank = new Int32Array(firstCapacity);
   #rankIsStale = false;
@@ -147,8 +152,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Which GPUs of the node a task would get, as the API server will choose; undefined when it asks for none.
-   * `returned`: once these have been given back.
+   * Returns the GPUs that the API server would assign to the task on this node, or undefined if the task
+   * requests none. Shares in `returned` are treated as released.
    */
   devicesFor(
     name: string,
@@ -183,12 +188,12 @@ export class NodeTable implements Snapshot {
     return this.#rank;
   }
 
-  /** The slot of a node, or of the tasks of a node that is not there. */
+  /** Returns the node's slot. A missing node still has a slot while tasks are charged to it. */
   slotOf(name: string): number | undefined {
     return this.#slots.get(name);
   }
 
-  /** Adds the node or takes over its new facts; gives its slot. */
+  /** Adds or updates the node and returns its slot. */
   setNode(facts: NodeFacts): number {
     const slot = this.#slotFor(facts.name);
     if (this.present[slot] === 0) this.nodeCount++;
@@ -202,7 +207,7 @@ export class NodeTable implements Snapshot {
     this.#setDomains(slot, facts.labels);
     this.#devices.setNames(slot, facts.devices);
     this.imageBytes[slot] = facts.images;
-    // A node that sets no limit to its tasks has none (as in the API server's check).
+    // A node that reports no `pods` limit accepts any number of tasks, as in the API server's check.
     this.#setAllocatable(slot, { pods: Number.POSITIVE_INFINITY, ...facts.allocatable });
     this.#touch(slot);
     this.factsGeneration[slot] = this.changes;
@@ -225,7 +230,7 @@ export class NodeTable implements Snapshot {
     this.#releaseSlot(slot);
   }
 
-  /** Takes the footprint of one task from the node. */
+  /** Charges a task's resources, ports, GPUs and claims to the node. */
   charge(name: string, footprint: Footprint): void {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
@@ -242,7 +247,10 @@ export class NodeTable implements Snapshot {
     this.#touch(slot, { identity, count: 1, ending: 0 });
   }
 
-  /** Gives back what `charge` took; gives the slot it was on. `ending`: the task had been marked so. */
+  /**
+   * Reverses `charge` and returns the node's slot. `ending` is whether the task had been marked as
+   * terminating.
+   */
   discharge(name: string, footprint: Footprint, ending = false): number {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
@@ -264,8 +272,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * A task there was told to end, or that was taken back. No relief: it makes no room, and who spreads among the
-   * others, not counting those that end, goes by every change.
+   * Marks a task on the node as terminating, or clears the mark. This does not increment `reliefs`: it frees
+   * no capacity, and topology spreading, which ignores terminating tasks, follows the change log instead.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -278,31 +286,39 @@ export class NodeTable implements Snapshot {
     this.reliefs++;
   }
 
-  /** A plugin was switched off: whatever was worked out with it is void. */
+  /** Invalidates all cached filter results and scores after a plugin has been disabled. */
   voidAnswers(): void {
     this.layout++;
     this.reliefs++;
   }
 
-  /** Something about the tasks of the node is different that no column shows: readers of the log look again. */
+  /**
+   * Logs a change to the node's tasks that no column reflects, so that readers of the change log reevaluate
+   * the node.
+   */
   noteChange(name: string): void {
     const slot = this.#slots.get(name);
     if (slot !== undefined) this.#touch(slot);
   }
 
-  /** What tasks of the job are worth as victims has changed, wherever they are. */
+  /** Records that the cost of preempting the job's tasks has changed, on every node that runs them. */
   noteJob(job: string): void {
     if (this.#jobs.holders(job).counts.size > 0) this.#jobs.changed.add(job);
   }
 
-  /** As `noteChange` on all their nodes: once, however many of them came or went. */
+  /**
+   * Logs a change for each node that runs a job passed to `noteJob`, once per job however often it was noted.
+   */
   settleJobs(): void {
     for (const job of this.#jobs.changed)
       for (const slot of this.#jobs.holders(job).counts.keys()) this.#touch(slot);
     this.#jobs.changed.clear();
   }
 
-  /** For a volume, which keeps the slot as a task does; negative: it is gone. */
+  /**
+   * Charges a volume's disk space to the node, or releases it if `bytes` is negative. Like a task, a volume
+   * keeps the node's slot allocated.
+   */
   #chargeDisk(name: string, bytes: number): void {
     const slot = this.#slotFor(name);
     this.#columns('ephemeral-storage').use(slot, bytes);

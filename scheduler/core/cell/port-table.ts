@@ -1,12 +1,12 @@
 /**
- * Who has which port of which node. A port taken on one address is free on the others; one taken on all of them is
- * free on none. Part of the node table.
+ * Tracks the host ports in use on each node. A port bound to one address is still free on other addresses,
+ * and a port bound to all addresses is free on none. Part of the node table.
  */
 import { withoutAddress } from '../../../api/kinds/tasks/task-request.ts';
 import { HolderTable } from './holder-table.ts';
 
 export class PortTable {
-  /** By port with its address, if it has one; and by port, on whichever address. */
+  /** `#exact` is keyed by port and address, if there is an address. `#anywhere` is keyed by port alone. */
   readonly #exact = new HolderTable();
   readonly #anywhere = new HolderTable();
 
@@ -20,7 +20,7 @@ export class PortTable {
     this.#anywhere.giveBack(withoutAddress(port), slot);
   }
 
-  /** Slots on which somebody has the port, or one that cannot be had beside it. */
+  /** Yields the node slots on which this port, or a conflicting port, is in use. */
   *holders(port: string): Generator<number> {
     const onAll = withoutAddress(port);
     if (port === onAll) return yield* this.#anywhere.holders(port).counts.keys();

@@ -1,38 +1,41 @@
 /**
- * Where tasks are, by what they are to others: how many of each identity on which slots, and how many of these
- * are on their way out. Part of the node table.
+ * Counts the tasks on each node slot by identity (namespace, labels and affinity terms), and how many of them
+ * are terminating. Part of the node table.
  */
 import type { TaskIdentity } from './task-identity.ts';
 
 export interface Presence {
   count: number;
-  /** Of them, those that were told to end. */
+  /** The number of these tasks that are terminating. */
   ending: number;
 }
 
-/** One change of what is on a slot. */
+/** A change in the number of tasks with one identity on a node slot. */
 export interface TaskChange {
   identity: TaskIdentity;
   count: number;
   ending: number;
 }
 
-/** Tasks that are all the same to others, wherever they are. */
+/** All placed tasks that share one identity, and so are equivalent for affinity and topology spreading. */
 export interface TasksAlike {
   identity: TaskIdentity;
-  /** By slot. */
+  /** The task counts by node slot. */
   places: ReadonlyMap<number, Presence>;
 }
 
 export class PresenceTable {
-  /** By key. One object per identity, so that readers may compare and remember identities as they are. */
+  /**
+   * The entries by identity key. Identities are interned so that readers can compare and cache them by
+   * reference.
+   */
   readonly #known = new Map<string, { identity: TaskIdentity; places: Map<number, Presence> }>();
 
   all(): Iterable<TasksAlike> {
     return this.#known.values();
   }
 
-  /** Gives the change with the identity every reader knows. */
+  /** Applies the change and returns it with the interned identity object. */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;
     const { identity, places } = this.#entryOf(change.identity);

@@ -1,11 +1,11 @@
 /**
- * Who is on each node: the tasks that hold something of a slot. Part of the node table, kept up by the cluster
- * state; whoever changes a resident tells the table (`noteChange`).
+ * Lists the tasks that hold resources on each node. Part of the node table, maintained by the cluster state.
+ * Code that modifies an entry must call the table's `noteChange`.
  */
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
 
-/** As the start of who is not bound yet: nobody runs for a shorter time. */
+/** The start time of a task that is not bound yet. It sorts as the most recently started task. */
 export const notStarted = Number.MAX_SAFE_INTEGER;
 
 export interface Resident {
@@ -16,13 +16,16 @@ export interface Resident {
   readonly identity: Footprint['identity'];
   readonly devices: Footprint['devices'];
   readonly priority: number;
-  /** Since when it runs, in milliseconds; 0 when it is not known. */
+  /** The task's start time in milliseconds since the epoch, or 0 if unknown. */
   startedMs: number;
-  /** On its way out: its room will be free without anybody's doing. */
+  /** Whether the task is terminating, so that its resources will become free without preemption. */
   ending: boolean;
-  /** No task yet, but room kept for one; giving it up ends nothing. */
+  /** Whether this entry is capacity held for a pending task. Releasing it terminates nothing. */
   readonly isReservation: boolean;
-  /** `namespace/name` of its job; and what it is without the others of it. */
+  /**
+   * The `namespace/name` of the task's job. `gang` is set if the task cannot run without the job's other
+   * tasks.
+   */
   readonly job: string | undefined;
   readonly gang: Gang | undefined;
 }
@@ -33,12 +36,12 @@ export class Residents {
   readonly #bySlot: Resident[][] = [];
   readonly #gangs = new Map<string, Map<string, Resident>>();
 
-  /** In no order that means anything. */
+  /** Returns the tasks on the node slot, in no particular order. */
   on(slot: number): readonly Resident[] {
     return this.#bySlot[slot] ?? nobody;
   }
 
-  /** Members of a gang, wherever they are. */
+  /** Returns the placed members of a gang across all nodes. */
   ofGang(job: string): Iterable<Resident> {
     return this.#gangs.get(job)?.values() ?? [];
   }

@@ -1,4 +1,4 @@
-/** What nodes have of one resource, as columns of the node table. Invariant: free = allocatable − used. */
+/** The node table's columns for one resource, indexed by node slot. Invariant: free = allocatable − used. */
 import type { ResourceColumns } from './snapshot.ts';
 
 export class Columns implements ResourceColumns {

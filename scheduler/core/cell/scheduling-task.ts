@@ -1,6 +1,6 @@
 /**
- * A task as the core sees it: what it asks for, as numbers, worked out once when the task arrives.
- * First step on the way: Task → SchedulingTask → queue → scheduleTask → node.
+ * Converts a Task into the scheduler's internal form, with its requests parsed into numbers once on arrival.
+ * This is the first step of the pipeline: Task → SchedulingTask → queue → scheduleTask → node.
  */
 
 import {
@@ -26,61 +26,65 @@ import type { GpuDemand } from './gpu-demand.ts';
 import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } from './task-identity.ts';
 import type { UnitUse } from './unit-table.ts';
 
-/** What a task holds of a node from its bind to its end. */
+/** Everything that a task occupies on a node from its bind until it terminates. */
 export interface Footprint {
-  /** cpu in milli, everything else in whole units; zero amounts are left out. */
+  /** CPU is in millicores and everything else in whole units. Zero amounts are omitted. */
   requests: ResourceAmounts;
-  /** As hostPortKey writes them. */
+  /** The task's host ports, formatted by hostPortKey. */
   ports: readonly string[];
-  /** `namespace/name` of the job it belongs to. */
+  /** The `namespace/name` of the task's job. */
   job?: string;
-  /** Of no use without the others of its job. */
+  /** Set if the task is gang-scheduled, which means that it cannot run without the job's other tasks. */
   gang?: Gang;
-  /** Thousandths of the node's GPUs that are its own, by name. */
+  /** The thousandths of each GPU that are assigned to the task, by device name. */
   devices?: DeviceShares;
-  /** `namespace/name` of the claims it mounts. */
+  /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
   claims?: readonly string[];
-  /** The unit of a reservation that it is, or is in. */
+  /** The reservation unit that this task represents or runs in. */
   unitUse?: UnitUse;
-  /** As which it counts in the workload to expect, when it has GPUs. */
+  /** The shape under which a GPU task is counted in the forecast of GPU demand. */
   gpuDemand?: GpuDemand;
-  /** It is started again whenever it ends, as a service's are; a task of batch work ends by itself. */
+  /**
+   * Whether the task is a service, which restarts whenever it exits, as opposed to a batch task, which runs
+   * to completion.
+   */
   livesLong: boolean;
-  /** Milliseconds after its start at which it is ended, if it runs so long. */
+  /** The task's `activeDeadlineSeconds`, in milliseconds: how long after its start it is terminated. */
   lastsMs?: number;
-  /** What it is to the tasks around it. */
+  /** The namespace, labels and affinity terms that matter when other tasks are scheduled. */
   identity: TaskIdentity;
 }
 
 export interface SchedulingTask extends Footprint {
-  /** `namespace/name`. */
+  /** The task's `namespace/name`. */
   key: string;
   uid: string;
-  /** Higher goes first. */
+  /** Tasks with a higher priority are scheduled first. */
   priority: number;
-  /** Whether it may displace others is the class's to say. */
+  /** The priority class, which determines whether the task may preempt other tasks. */
   priorityClassName?: string;
-  /** RFC 3339, so that it sorts as text. */
+  /** The creation timestamp in RFC 3339 format, which sorts correctly as a string. */
   created: string;
   nodeSelector: Record<string, string>;
   nodeAffinity: NonNullable<Affinity['nodeAffinity']>;
   tolerations: readonly Toleration[];
   relations: TaskRelations;
-  /** `Never`: it is not placed on lent room. */
+  /** Whether the task may run on reclaimed resources. `Never` forbids it. */
   lentRoom?: 'Allowed' | 'Never';
-  /** In their normal forms. */
+  /** The normalized names of the task's container images. */
   images: readonly string[];
-  /** `namespace/name` of the reservation whose room it may use. */
+  /** The `namespace/name` of the reservation whose capacity the task may use. */
   reservation?: string;
-  /** It displaces nobody, whatever its class. */
+  /** Whether the task never preempts, regardless of its priority class. */
   isPatient?: boolean;
-  /** Names of its scheduling gates. */
+  /** The names of the task's scheduling gates. */
   gates?: readonly string[];
-  /** What it is an attempt at (crash-record.ts). */
+  /** A key shared by all attempts of this task index, used to look up earlier failures (crash-record.ts). */
   work?: string;
   /**
-   * Tasks of one signature are alike to every filter and, but for where the rest of their jobs is, to every
-   * scorer: what is worked out for one holds for all (Borg's and kube-scheduler's equivalence class).
+   * The equivalence class of the task, as in Borg and kube-scheduler. Tasks with the same signature get the
+   * same filter results and scores, except for scores that depend on where the rest of their job runs, so
+   * results can be shared.
    */
   signature: string;
 }
@@ -102,7 +106,7 @@ export function schedulingTask(task: Task): SchedulingTask {
   };
 }
 
-/** What follows from what the tasks of a job have in common. */
+/** The fields that are the same for all tasks of a job, which are computed once and cached. */
 type CommonPart = Omit<SchedulingTask, 'key' | 'uid' | 'created' | 'work' | 'identity'>;
 
 const commonParts = new JsonMemo<CommonPart>(1000);
@@ -110,7 +114,8 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // Each task of a job has a label of its own, which only what it asks of other tasks may refer to.
+  // Each task of a job has a unique label, so include labels in the cache key only if affinity or spread
+  // rules can refer to them.
   const labels = asksForOthers(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));
@@ -154,7 +159,10 @@ function commonPartOf(task: Task): CommonPart {
   };
 }
 
-/** Relations mean other tasks in other namespaces. */
+/**
+ * Reports whether the task has inter-task affinity or spread rules, whose meaning depends on the task's
+ * namespace.
+ */
 function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
   return near.length + far.length + preferred.length + spread.length > 0;
 }

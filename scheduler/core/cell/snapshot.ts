@@ -1,9 +1,9 @@
 /**
- * What a decision may see of the cluster: the reading side of the node table.
+ * The read-only view of the node table that scheduling decisions use.
  *
- * Nodes are rows, addressed by slot (0 ≤ slot < size); a fact about all nodes is a column, a typed array
- * indexed by slot. Plugins take the columns they need into constants and loop over them: no object is
- * touched and nothing is allocated per node. Slots of nodes that left are skipped by `verdict` (plugin.ts).
+ * Each node is a row, addressed by its slot (0 ≤ slot < size). Each node attribute is a column: a typed array
+ * indexed by slot. Plugins loop directly over the columns that they need, so that nothing is allocated or
+ * dereferenced per node. Slots of removed nodes are marked `absent` in the filter results (plugin.ts).
  */
 
 import type { Taint } from '../../../api/kinds/nodes/node.ts';
@@ -19,88 +19,118 @@ import type { HeldTerm, TaskIdentity } from './task-identity.ts';
 import type { Topology } from './topology.ts';
 import type { UnitTable } from './unit-table.ts';
 
-/** One resource on all nodes; cpu in milli, everything else in whole units. */
+/** The amounts of one resource on all nodes. CPU is in millicores and everything else in whole units. */
 export interface ResourceColumns {
   readonly allocatable: Float64Array;
-  /** Requests of all tasks on the node. */
+  /** The total requests of the tasks on each node. */
   readonly used: Float64Array;
-  /** allocatable − used; negative when the node shrank under its tasks. */
+  /**
+   * Equal to allocatable − used. Negative if the node's allocatable amount dropped below its tasks' requests.
+   */
   readonly free: Float64Array;
-  /** 1 / allocatable, 0 where there is nothing: spares the division in the loop. */
+  /**
+   * Equal to 1 / allocatable, or 0 if the node has none of the resource. Precomputed to avoid a division in
+   * scoring loops.
+   */
   readonly inverse: Float64Array;
 }
 
 export interface Snapshot {
-  /** Slots to look at: all nodes are below it. */
+  /** The upper bound for iterating over node slots: every node's slot is less than this. */
   readonly size: number;
-  /** Nodes there are. */
+  /** The number of nodes in the cluster. */
   readonly nodeCount: number;
   readonly names: readonly string[];
   readonly labels: readonly Labels[];
-  /** 1 where there is a node. */
+  /** 1 for each slot that holds a node, 0 for unused slots. */
   readonly present: Uint8Array;
   readonly ready: Uint8Array;
-  /** 1 where the node is cordoned. */
+  /** 1 for each node that is cordoned. */
   readonly unschedulable: Uint8Array;
-  /** 1 where volumes can be made for claims. */
+  /** 1 for each node that can provision local volumes for PersistentVolumeClaims. */
   readonly givesVolumes: Uint8Array;
-  /** Tasks on the node that live long, and those that do not. */
+  /** The number of service tasks on each node. `shortLived` counts batch tasks. */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
-  /** Index into `taintSets`: nodes with equal taints share one. */
+  /** Each node's index into `taintSets`. Nodes with the same taints share an entry. */
   readonly taintSet: Int32Array;
   readonly taintSets: readonly (readonly Taint[])[];
-  /** Counts all changes of all slots. */
+  /** The total number of changes to the table, which is also the sequence number of the latest change. */
   readonly changes: number;
-  /** Number of the last change of that slot. */
+  /** The sequence number of the latest change to each node slot. */
   readonly generation: Float64Array;
-  /** Number of the last change of the node itself, rather than of what tasks hold of it. */
+  /** The sequence number of the latest change to each Node object, ignoring changes to its tasks. */
   readonly factsGeneration: Float64Array;
-  /** Grows when columns were replaced or added, or a taint set was: states of plugins made before are void. */
+  /**
+   * Incremented when columns are replaced or added, or a taint set is added. Plugin state computed earlier is
+   * then invalid.
+   */
   readonly layout: number;
-  /** Changes up to and including this number are no longer known one by one. */
+  /** Changes up to and including this sequence number have been dropped from the change log. */
   readonly forgottenChanges: number;
-  /** Position of the node among all nodes in the scheduler's order of them. */
+  /** Each node's position in the scheduler's tie-breaking order. */
   readonly rank: Int32Array;
-  /** Counts changes that may make room: nodes set, tasks gone. As long as it stands, what did not fit does not fit. */
+  /**
+   * Counts the changes that may free capacity, such as node updates and task removals. While it is unchanged,
+   * an unschedulable task stays unschedulable.
+   */
   readonly reliefs: number;
-  /** Which slot a change was of; `forgottenChanges` < number ≤ `changes`. */
+  /** Returns the node slot that a change affected. Requires `forgottenChanges` < number ≤ `changes`. */
   changedSlot(number: number): number;
-  /** What that change was of the tasks there; undefined when it was of the node, or of nothing a reader of tasks counts. */
+  /**
+   * Returns how a change affected the task counts on its node, or undefined if it affected only the node or
+   * uncounted task details.
+   */
   taskChange(number: number): TaskChange | undefined;
-  /** All that any node offers or any task uses, by name. */
+  /** The columns of every resource that any node offers or any task uses, by resource name. */
   readonly resources: ReadonlyMap<string, ResourceColumns>;
-  /** Undefined when no node offers or uses it. */
+  /** Returns the resource's columns, or undefined if no node offers it and no task uses it. */
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
-  /** `layout` grows with the first and after the last of them. */
+  /**
+   * The autoscaled machines. `layout` is incremented when the first is added and when the last is removed.
+   */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
-  /** Who is on each slot, and since when. */
+  /** The tasks on each node slot, with their start times. */
   readonly residents: Pick<Residents, 'on'>;
-  /** By slot: images the node has, and their bytes. */
+  /** The images on each node slot, with their sizes in bytes. */
   readonly imageBytes: readonly ReadonlyMap<string, number>[];
-  /** How many attempts of a piece of work (`SchedulingTask.work`) failed on each slot that any failed on. */
+  /**
+   * Returns the number of failed attempts of a task (see `SchedulingTask.work`) by node slot, omitting nodes
+   * without failures.
+   */
   crashesOf(work: string): ReadonlyMap<number, number>;
-  /** What is free of each of the node's GPUs, in thousandths; `returned`: as if tasks there had given these back. */
+  /** Returns the free thousandths of each of the node's GPUs, treating the `returned` shares as released. */
   deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[];
-  /** By `namespace/name` of the claim. */
+  /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
-  /** What tasks with GPUs to expect; empty in a cell without. `layout` grows when it changes. */
+  /**
+   * The forecast mix of GPU tasks, which is empty if the cluster runs none. `layout` is incremented when it
+   * changes.
+   */
   readonly gpuDemand: readonly TypicalDemand[];
-  /** Slots on which a port (as hostPortKey writes it) is taken, or one that cannot be had beside it. */
+  /**
+   * Returns the node slots on which a host port (formatted by hostPortKey), or a conflicting port, is in use.
+   */
   portHolders(port: string): Iterable<number>;
   isPortTaken(port: string, slot: number): boolean;
-  /** How many tasks of a job (`namespace/name`) are on each slot. */
+  /** Returns the number of tasks of a job (`namespace/name`) on each node slot. */
   tasksOfJob(job: string): Tally;
-  /** How many tasks of a job are in each domain; -1 stands for nodes in none. */
+  /**
+   * Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes that lack the
+   * topology label.
+   */
   tasksOfJobIn(job: string, topology: Topology): Tally;
-  /** All tasks on nodes, those of equal identity together. */
+  /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
   tasksAlike(): Iterable<TasksAlike>;
-  /** Affinity terms of tasks on nodes that select the task; a few objects, always in the same order. */
+  /** Returns the distinct affinity terms of placed tasks that select this task, in a stable order. */
   termsSelecting(task: TaskIdentity): readonly HeldTerm[];
   topology(key: string): Topology;
-  /** Counts nodes that came into, left or changed their domain: what was worked out over domains before is void. */
+  /**
+   * Incremented when a node joins, leaves or changes a topology domain, which invalidates results computed
+   * per domain.
+   */
   readonly topologyChanges: number;
-  /** Labels of the namespaces that are known. */
+  /** The labels of each known namespace. */
   readonly namespaces: ReadonlyMap<string, Labels>;
 }

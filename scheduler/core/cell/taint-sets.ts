@@ -1,8 +1,11 @@
-/** The sets of taints that nodes have, by number: few are different, so a task is held against each set once. */
+/**
+ * Numbers the distinct sets of node taints. There are few of them, so tolerations are matched once per set
+ * instead of once per node.
+ */
 import type { Taint } from '../../../api/kinds/nodes/node.ts';
 
 export class TaintSets {
-  /** The first is that of no taints. */
+  /** The distinct taint sets. Index 0 is the empty set. */
   readonly all: (readonly Taint[])[] = [[]];
   readonly #numbers = new Map<string, number>([['[]', 0]]);
   readonly #onNew: () => void;

@@ -1,12 +1,12 @@
 /**
- * How many there are of each number (tasks by slot, or by domain), and the most there are of any, kept up one by
- * one: spreading asks for both at every decision. Part of the node table.
+ * Counts tasks per node slot or per topology domain, and maintains the highest count incrementally, because
+ * spreading needs both for every decision. Part of the node table.
  */
 
 export interface Tally {
-  /** Without those there are none of. */
+  /** The count for each slot or domain. Zero counts are omitted. */
   readonly counts: ReadonlyMap<number, number>;
-  /** The highest count; 0 when there is none. */
+  /** The highest count, or 0 if the tally is empty. */
   readonly most: number;
 }
 
@@ -15,7 +15,7 @@ export const emptyTally: Tally = { counts: new Map(), most: 0 };
 export class RunningTally implements Tally {
   readonly counts = new Map<number, number>();
   most = 0;
-  /** By count: how many numbers have it. */
+  /** A histogram: for each count, the number of slots or domains that have it. */
   readonly #levels: number[] = [];
 
   add(number: number, more: number): void {

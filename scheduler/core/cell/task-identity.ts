@@ -1,7 +1,7 @@
 /**
- * What a task is to other tasks: its namespace and labels, which their selectors match, and the affinity
- * terms it holds, which go on counting against (or for) others while it runs.
- * Made once per task; tasks of equal key are the same to everybody.
+ * The attributes of a task that affect the scheduling of other tasks: its namespace and labels, which their
+ * selectors match, and its own affinity terms, which keep attracting or repelling tasks while it runs.
+ * Computed once per task. Tasks with the same key are interchangeable.
  */
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../../api/kinds/tasks/task-spec.ts';
@@ -20,14 +20,14 @@ export interface TaskIdentity {
   readonly terms: readonly HeldTerm[];
 }
 
-/** Which tasks are meant. */
+/** Selects tasks by namespace and labels. */
 export interface TaskSelector {
   namespaces: readonly string[];
-  /** Namespaces by their labels, beside those named. */
+  /** Selects namespaces by label, in addition to those listed in `namespaces`. */
   namespaceSelector?: readonly Requirement[];
-  /** Absent: no task. */
+  /** The label requirements. If unset, the selector matches no task. */
   requirements?: readonly Requirement[];
-  /** Whether the labels of the task that has the selector match it. */
+  /** Whether the selector matches the labels of the task that declares it. */
   matchesOwnLabels: boolean;
 }
 
@@ -37,22 +37,22 @@ export interface AffinityTerm {
 }
 
 export interface WeightedTerm extends AffinityTerm {
-  /** Negative: rather far from them. */
+  /** Positive for affinity and negative for anti-affinity. */
   weight: number;
 }
 
-/** A term of a task that runs, as it concerns those that come. */
+/** An affinity term of a placed task, which applies to tasks that are scheduled later. */
 export interface HeldTerm extends WeightedTerm {
   readonly key: string;
-  /** Required anti-affinity: keeps those it selects out of its domain. */
+  /** Whether this is required anti-affinity, which keeps matching tasks out of the topology domain. */
   refuses: boolean;
 }
 
-/** What a task asks of the tasks around it. */
+/** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
-  /** Required affinity: in each term's domain there must be tasks that all the terms select. */
+  /** Required affinity: the node's domain for each term must contain a task that matches all of the terms. */
   near: readonly AffinityTerm[];
-  /** Required anti-affinity: in no term's domain may there be tasks it selects. */
+  /** Required anti-affinity: the node's domain for each term must contain no task that matches the term. */
   far: readonly AffinityTerm[];
   preferred: readonly WeightedTerm[];
   spread: readonly SpreadRule[];
@@ -60,14 +60,17 @@ export interface TaskRelations {
 
 export interface SpreadRule extends AffinityTerm {
   maxSkew: number;
-  /** DoNotSchedule; ScheduleAnyway otherwise. */
+  /** True for DoNotSchedule and false for ScheduleAnyway. */
   isHard: boolean;
   minDomains: number;
   honorsAffinity: boolean;
   honorsTaints: boolean;
 }
 
-/** What kube-scheduler calls hardPodAffinityWeight: tasks that others require to be near are drawn there. */
+/**
+ * The score weight of a placed task's required affinity, which attracts matching tasks (kube-scheduler's
+ * hardPodAffinityWeight).
+ */
 const weightOfRequired = 1;
 
 type Namespaces = ReadonlyMap<string, Labels>;
@@ -84,7 +87,7 @@ export function selects(
   );
 }
 
-/** Whether the task that has the selector is itself one of those selected. */
+/** Reports whether the selector matches the task that declares it. */
 export function selectsItself(selector: TaskSelector, namespace: string, known: Namespaces): boolean {
   return selector.matchesOwnLabels && coversNamespace(selector, namespace, known);
 }
@@ -158,7 +161,10 @@ function selectorOf(requirements: Requirement[] | undefined, labels: Labels) {
   return { requirements, matchesOwnLabels: matchesLabels(requirements, labels) };
 }
 
-/** Keys the task has no label for add nothing (KEP-3243). */
+/**
+ * Adds the task's own values for `matchLabelKeys` and `mismatchLabelKeys` to the selector. Keys that the task
+ * has no label for are ignored (KEP-3243).
+ */
 function requirementsWith(
   selector: LabelSelector | undefined,
   labels: Labels,

@@ -1,14 +1,17 @@
-/** The domains of one topology key: nodes with one value of the label are one domain. Part of the node table. */
+/**
+ * Groups nodes into domains for one topology key: nodes with the same label value form a domain. Part of the
+ * node table.
+ */
 import type { Labels } from '../../../api/meta/label-selector.ts';
 
-/** What nodes share that fail together. */
+/** The node label that identifies a rack, whose nodes tend to fail together. */
 export const rackLabel = 'topology.kubernetes.io/rack';
 
 export class Topology {
   readonly key: string;
-  /** By slot: the number of its domain; -1 where the node has no such label, or there is no node. */
+  /** The domain number of each node slot, or -1 if the slot is unused or the node lacks the label. */
   domainOf: Int32Array;
-  /** By domain: its slots. */
+  /** The node slots in each domain. */
   readonly members: number[][] = [];
   readonly #numbers = new Map<string, number>();
 
@@ -17,7 +20,10 @@ export class Topology {
     this.domainOf = new Int32Array(capacity).fill(-1);
   }
 
-  /** `labels` undefined: no node there. Gives whether the slot changed its domain. */
+  /**
+   * Assigns the slot to a domain by its labels, which are undefined for a removed node. Returns whether the
+   * domain changed.
+   */
   set(slot: number, labels: Labels | undefined): boolean {
     const value = labels && Object.hasOwn(labels, this.key) ? labels[this.key] : undefined;
     const before = this.domainOf[slot]!;

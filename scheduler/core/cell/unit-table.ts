@@ -1,8 +1,9 @@
 /**
- * Units of reservations, and what the tasks in them take. Part of the node table.
+ * Tracks reservation units (blocks of reserved capacity on a node) and the resources used by the tasks inside
+ * them. Part of the node table.
  *
- * Invariant: of a unit, a node counts as used what the unit keeps, or what the tasks in it take where that is more. A task
- * may be heard of before its unit, and stay when the unit goes: without a unit it takes what it asks for.
+ * Invariant: a node is charged the larger of the unit's size and its tasks' requests. A task can be seen
+ * before its unit or outlive it, and is then charged its own requests.
  */
 import {
   chooseUnit,
@@ -12,23 +13,26 @@ import {
 } from '../../../api/kinds/reservations/reservation-units.ts';
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
-/** Of a footprint: the unit that it is, or that it is in. */
+/** Identifies the reservation unit that a task represents or runs in. */
 export interface UnitUse {
-  /** `namespace/name` of the unit. */
+  /** The `namespace/name` of the reservation unit. */
   unit: string;
-  /** Of the unit itself: its reservation, `namespace/name`. */
+  /** The `namespace/name` of the reservation. Set only for the unit itself, not for tasks inside it. */
   reservation?: string;
 }
 
 interface Unit extends UnitRoom {
-  /** Undefined: there is no such unit. */
+  /** The unit's reservation, or undefined if tasks refer to a unit that does not exist. */
   reservation: string | undefined;
 }
 
 export class UnitTable {
   readonly #bySlot = new Map<number, Map<string, Unit>>();
 
-  /** A unit, or a task in one, comes (1) or goes (-1); gives what of that is the node's to give, or to have back. */
+  /**
+   * Adds (1) or removes (-1) a unit or a task inside a unit. Returns the resulting change in the resources
+   * charged to the node.
+   */
   change(
     slot: number,
     { use, requests }: { use: UnitUse; requests: ResourceAmounts },
@@ -52,7 +56,10 @@ export class UnitTable {
     return change;
   }
 
-  /** The unit of the reservation that such a task would get there; the API server chooses alike. */
+  /**
+   * Returns the reservation unit on the node that a task with these requests would use. The API server makes
+   * the same choice.
+   */
   choose(slot: number, reservation: string, requests: ResourceAmounts): string | undefined {
     const units = this.#bySlot.get(slot);
     if (!units) return undefined;
@@ -62,7 +69,7 @@ export class UnitTable {
     )?.key;
   }
 
-  /** What is left in the unit for tasks; undefined when there is no such unit. */
+  /** Returns the unit's unused capacity, or undefined if the unit does not exist. */
   left(slot: number, key: string): ResourceAmounts | undefined {
     const unit = this.#bySlot.get(slot)?.get(key);
     if (unit?.reservation === undefined) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Keeps cpu and memory of a node equally used, so that neither is left over when the other has run out
- * (kube-scheduler's NodeResourcesBalancedAllocation). 100 less the difference of the two utilisations, with
- * the task on the node; 0 where one of them would be full.
+ * Prefers nodes on which CPU and memory would be equally utilized, so that neither is left over when the
+ * other runs out (kube-scheduler's NodeResourcesBalancedAllocation). The score is 100 minus the difference
+ * between the two percentages after placement, or 0 if either resource would be full.
  */
 import type { Plugin } from '../plugin.ts';
 import { type Packed, usedWithIt } from './best-fit.ts';
@@ -38,7 +38,7 @@ function balanceOf({ cpu, memory }: ScoreState, slot: number): number {
   return one >= 1 || other >= 1 ? 0 : 100 * (1 - Math.abs(one - other));
 }
 
-/** 1 where the node has none of it. */
+/** Returns the utilization after placement as a fraction, or 1 if the node has none of the resource. */
 function utilisation({ amount, columns }: Packed, slot: number): number {
   const inverse = columns.inverse[slot]!;
   return inverse === 0 ? 1 : (columns.used[slot]! + amount) * inverse;

@@ -1,14 +1,14 @@
 /**
- * Packs: the fuller the node would be, the better, so that large holes stay whole for large tasks
- * (kube-scheduler's MostAllocated). The mean utilisation of cpu, memory and whatever else the task asks for,
- * with the task on the node; unrounded it also breaks ties between nodes of equal total score.
+ * Bin-packs tasks by preferring the fullest node, which keeps large blocks of capacity free for large tasks
+ * (kube-scheduler's MostAllocated). The score is the mean utilization, after placement, of CPU, memory and
+ * any other requested resource. The unrounded score also breaks ties between nodes with the same total score.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
 
-/** A resource that counts, and how much of it the task takes. */
+/** A resource that is scored, and the amount that the task requests. */
 export interface Packed {
   resource: string;
   amount: number;
@@ -46,13 +46,13 @@ export const bestFit = {
   },
 } satisfies Plugin<never, Packed[]>;
 
-/** "cpu 80 %, memory 25 % used with it there". */
+/** Describes a node's utilization, such as "cpu 80 %, memory 25 % allocated with this task". */
 export function usedWithIt(packed: readonly Packed[], _snapshot: Snapshot, slot: number): string {
   const used = packed.map(({ resource, amount, columns }) => {
     const share = (columns.used[slot]! + amount) * columns.inverse[slot]!;
     return `${resource} ${Math.round(100 * share)} %`;
   });
-  return `${used.join(', ')} used with it there`;
+  return `${used.join(', ')} allocated with this task`;
 }
 
 function addUtilisation(

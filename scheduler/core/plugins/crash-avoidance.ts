@@ -1,11 +1,11 @@
 /**
- * A task whose former attempts failed on a node goes elsewhere first (Borg, EuroSys'15 section 4: task and
- * machine pairings that cause crashes are avoided). A node where none failed scores 100, one where one did 50,
- * then 33: in a cell of one node it is tried there again.
+ * Prefers nodes on which earlier attempts of the task have not failed (Borg, EuroSys'15 section 4, avoids
+ * task and machine pairings that cause crashes). A node scores 100 with no failures, 50 with one and 33 with
+ * two. This is only a preference, so a single-node cluster still retries the task.
  */
 import type { Plugin } from '../plugin.ts';
 
-/** Failed attempts by slot. */
+/** The number of failed attempts, by node slot. */
 type Crashes = ReadonlyMap<number, number>;
 
 export const crashAvoidance = {
@@ -21,7 +21,8 @@ export const crashAvoidance = {
     for (const slot of crashes.keys()) scores[slot] = scoreAt(crashes, slot);
   },
 
-  explainScore: (crashes, _snapshot, slot) => `${crashes.get(slot) ?? 0} of its former attempts failed there`,
+  explainScore: (crashes, _snapshot, slot) =>
+    `${crashes.get(slot) ?? 0} of the task's earlier attempts failed on this node`,
 
   scoreSlot: (crashes, _snapshot, slot) => scoreAt(crashes, slot),
 

@@ -1,7 +1,8 @@
 /**
- * Spreads the tasks of a job over racks and zones, as JobSpreading does over nodes (Borg, EuroSys'15 section 4:
- * spreading over failure domains). A node scores the mean of its rack's and its zone's: the domain with most
- * of the job's tasks 0, one without any 100. Gangs have no say: their tasks want to be near each other.
+ * Spreads a job's tasks over racks and zones, as JobSpreading does over nodes (Borg, EuroSys'15 section 4,
+ * spreading over failure domains). A node's score is the mean of its rack's and its zone's scores, which
+ * range from 0 for the domain with the most tasks of the job to 100 for a domain with none. Gangs are
+ * skipped, because their tasks should run close together.
  */
 
 import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
@@ -13,9 +14,12 @@ import type { Plugin } from '../plugin.ts';
 
 interface Level {
   topology: Topology;
-  /** Tasks of the job by domain. */
+  /** The number of the job's tasks in each domain. */
   holders: Tally;
-  /** By domain plus 1: 0 where most of them are, 1 where there is none. A look here is all that a node costs. */
+  /**
+   * Precomputed scores, indexed by domain number plus 1: 0 for the domain with the most tasks and 1 for a
+   * domain with none. Scoring a node is then a single lookup.
+   */
   room: Float64Array;
 }
 
@@ -40,7 +44,7 @@ export const domainSpreading = {
     levels
       .map(({ topology, holders: { counts, most } }) => {
         const count = counts.get(topology.domainOf[slot]!) ?? 0;
-        return `${count} of its job's tasks in its ${topology.key}, ${most} where most are`;
+        return `${count} of the job's tasks in the same ${topology.key} (highest: ${most})`;
       })
       .join('; '),
 
@@ -51,7 +55,7 @@ export const domainSpreading = {
 
 const nothing: readonly Topology[] = [];
 
-/** Topologies that have something to spread over. */
+/** Returns the rack and zone topologies that have more than one domain to spread over. */
 function levelsFor({ job, gang }: SchedulingTask, snapshot: Snapshot): readonly Topology[] {
   if (job === undefined || gang) return nothing;
   return [rackLabel, zoneLabel]

@@ -1,10 +1,10 @@
 /**
- * Fills machines that come and go so that some of them become free and can go: first those that are likely to stay
- * longest, as many jobs run there, or some have run for long; empty ones last, the oldest first. Nodes that stay anyway
- * come before them all (docs/design/0029).
+ * Packs autoscaled machines so that some become empty and can be removed. It prefers the machines that are
+ * likely to stay longest, because they run many jobs or long-running jobs. Empty machines come last, oldest
+ * first. Permanent nodes rank above all autoscaled machines (docs/design/0029).
  *
- * It breaks ties alone, so that others decide before, and has a say where there are such machines, on tasks that end by
- * themselves: services can be moved when a machine is to go.
+ * The score only breaks ties between other plugins. It applies only if the cluster has autoscaled machines,
+ * and only to batch tasks, because services can be moved when a machine is removed.
  */
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { notStarted } from '../cell/residents.ts';
@@ -28,25 +28,34 @@ export const firstFit = {
 
   explainScore(_packed, snapshot, slot) {
     const joinedMs = snapshot.machines.joinedMs(slot);
-    if (joinedMs === undefined) return 'it stays, whatever runs there';
+    if (joinedMs === undefined) return 'permanent node, never removed by the autoscaler';
     const starts = jobStarts(snapshot, slot, joinedMs);
-    if (starts.length === 0) return `nothing runs there, it came at ${timestamp(joinedMs)}`;
-    const jobs = starts.length === 1 ? 'one job' : `${starts.length} jobs, the first`;
-    return `tasks of ${jobs} there since ${timestamp(Math.min(...starts))}`;
+    if (starts.length === 0) return `empty autoscaled node, joined at ${timestamp(joinedMs)}`;
+    const jobs = starts.length === 1 ? '1 job,' : `${starts.length} jobs, the oldest`;
+    return `autoscaled node with ${jobs} running since ${timestamp(Math.min(...starts))}`;
   },
 
   scoreSlot: scoreAt,
 } satisfies Plugin<never, Packed[]>;
 
-/** A job that has run so much longer than another counts twice as much: what has run for long goes on for long. */
+/**
+ * A job's weight doubles for each such interval that it has been running, because long-running jobs tend to
+ * keep running.
+ */
 const doublingMs = 30 * 60_000;
-/** Of services, which do not end by themselves: each keeps a machine as long as so many jobs more. */
+/**
+ * The number of extra jobs that a service task counts as, because services never finish and so keep a machine
+ * in use.
+ */
 const jobsPerService = 4;
 
-/** By slot: the score of a machine, which is the same for all tasks, and the generation that it is of. */
+/**
+ * Caches each machine's score, which is the same for all tasks, by node slot, along with the generation that
+ * it was computed at.
+ */
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
-/** Nodes that stay from 99 on, machines in use below 98, empty ones below 49. */
+/** Scores permanent nodes 99 or more, autoscaled machines in use below 98, and empty machines below 49. */
 function scoreAt(packed: Packed[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
   if (joinedMs === undefined) return 99 + bestFit.scoreSlot(packed, snapshot, slot) / 100;
@@ -63,22 +72,30 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Since when a single job would have to run to count as much. All double alike, so the order needs no clock.
+  // Convert the total weight into the start time of one equivalent job. All weights double at the same rate,
+  // so the order does not depend on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
-/** Ties are told apart by millionths: one for each minute since 1970. Within the same one, names decide. */
+/**
+ * Converts a time into a penalty of one millionth, the tie-breaking resolution, per minute since 1970. Within
+ * the same minute, node names decide.
+ */
 function lateness(ms: number): number {
   return Math.min(49, Math.floor(ms / 60_000) / 1e6);
 }
 
-/** Since when each job runs on the machine; a task without a job counts as one, one that is not bound yet as none. */
+/**
+ * Returns the start time of each job on the machine. A standalone task counts as a job, and tasks that are
+ * not bound yet are skipped.
+ */
 function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): number[] {
   const starts = new Map<string, number>();
   for (const { uid, job = uid, startedMs, isReservation } of residents.on(slot)) {
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Who waited for the machine, and has no start yet, is known by when it was made.
+  // A task that has not started has only its creation time, which predates the machine if the task waited for
+  // it.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

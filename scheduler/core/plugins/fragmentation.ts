@@ -1,12 +1,13 @@
 /**
- * Places where it adds least to expected fragmentation, or takes most from it (FGD, fragmentation gradient
- * descent, Weng et al., USENIX ATC'23): GPUs go to tasks that leave the rest usable for those to be expected,
- * and tasks without GPU keep off the cpu that free GPUs need. Expected is what the cell has (gpu-demand.ts).
+ * Prefers the node on which the task increases expected GPU fragmentation least, or reduces it most
+ * (fragmentation gradient descent, FGD; Weng et al., USENIX ATC'23). GPU tasks go where the remaining GPU
+ * capacity stays usable, and other tasks avoid the CPU that idle GPUs need. The cluster's current GPU tasks
+ * serve as the forecast (gpu-demand.ts).
  *
- * A node where the placing changes nothing scores 50; where a whole GPU becomes useless to everybody 26. The whole
- * part of the score is the gradient's; the fraction, which breaks ties, is 0 for tasks with GPUs (the first node by
- * name fills up, the others stay whole) and for those without higher where fewer GPUs wait for tasks, then where the
- * fit is better (docs/design/0005).
+ * A node scores 50 if fragmentation is unchanged, and about 26 if a whole GPU becomes unusable. The integer
+ * part of the score is the gradient, and the fraction breaks ties. The fraction is 0 for GPU tasks, so the
+ * first node by name fills up and the others stay empty. For other tasks, it favors fewer idle GPUs and then
+ * a tighter fit (docs/design/0005).
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
 import { ExpectedFragmentation, type TypicalTask } from '../cell/expected-fragmentation.ts';
@@ -27,7 +28,10 @@ interface ScoreState {
   cpu: ResourceColumns | undefined;
   fit: Packed[];
   typicals: readonly Typical[];
-  /** By which of the typical tasks can come; and by slot, as of the facts of its node. */
+  /**
+   * Cached fragmentation calculators: `kinds` by the set of typical tasks that a node accepts, and `bySlot`
+   * by node, valid for the node generation in `asOf`.
+   */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];
   asOf: number[];
@@ -59,8 +63,8 @@ export const fragmentation = {
     const free = snapshot.deviceFree(slot);
     const left = leftOf(free, state.milli) ?? free;
     const grown = Math.round(grownAt(state, snapshot, { slot, free, left }));
-    if (grown === 0) return 'its GPUs stay as useful to other tasks as they are';
-    return `${Math.abs(grown)} thousandths of a GPU ${grown > 0 ? 'more' : 'less'} would be of no use to tasks to be expected`;
+    if (grown === 0) return 'expected GPU fragmentation is unchanged';
+    return `expected GPU fragmentation ${grown > 0 ? 'increases' : 'decreases'} by ${Math.abs(grown)} thousandths of a GPU`;
   },
 
   scoreSlot: scoreAt,
@@ -91,12 +95,12 @@ function scoreAt(state: ScoreState, snapshot: Snapshot, slot: number): number {
 
 interface Placing {
   slot: number;
-  /** Of each device, before and after. */
+  /** The free thousandths of each GPU before placement. `left` holds the values after placement. */
   free: readonly number[];
   left: readonly number[];
 }
 
-/** By how many thousandths of a GPU the expected fragmentation of the node grows. */
+/** Returns the increase in the node's expected fragmentation, in thousandths of a GPU. */
 function grownAt(state: ScoreState, snapshot: Snapshot, { slot, free, left }: Placing): number {
   if (free.length === 0) return 0;
   const expected = expectedAt(state, snapshot, slot);
@@ -104,7 +108,7 @@ function grownAt(state: ScoreState, snapshot: Snapshot, { slot, free, left }: Pl
   return expected.of(cpuFree - state.cpuMilli, left) - expected.of(cpuFree, free);
 }
 
-/** Undefined: the devices would not do. */
+/** Returns the free thousandths of each GPU after placing the request, or undefined if it does not fit. */
 function leftOf(free: readonly number[], milli: number): readonly number[] | undefined {
   if (milli === 0) return free;
   const chosen = chooseDevices(free, milli);

@@ -1,7 +1,8 @@
 /**
- * Where a task's images are already, it starts sooner (kube-scheduler's ImageLocality): their bytes there, from
- * 23 MB, which is soon pulled, to 1 GB per container. Unlike kube-scheduler's, a node's score does not fall when
- * few other nodes have the image: it would change with every pull anywhere.
+ * Prefers nodes that already have the task's images, so that it starts sooner (kube-scheduler's
+ * ImageLocality). The score grows with the size of the cached images, from 23 MB, which is quick to pull, up
+ * to 1 GB per container. Unlike in kube-scheduler, it does not depend on how many other nodes have the image,
+ * because then every pull would change it.
  */
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import type { Plugin } from '../plugin.ts';
@@ -20,7 +21,7 @@ export const imageLocality = {
   },
 
   explainScore: (images, { imageBytes }, slot) =>
-    `${formatMebibytes(bytesThere(images, imageBytes[slot]))} of its images there`,
+    `${formatMebibytes(bytesThere(images, imageBytes[slot]))} of the task's images already on this node`,
 
   scoreSlot: (images, { imageBytes }, slot) => scoreOf(images, imageBytes[slot]),
 } satisfies Plugin<never, readonly string[]>;

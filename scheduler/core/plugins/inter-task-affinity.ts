@@ -1,8 +1,9 @@
 /**
- * Near to some tasks, far from others (kube-scheduler's InterPodAffinity): in the task's own terms, and in those
- * of the tasks that are there, for whom anti-affinity holds as much as for the one that comes (symmetry).
+ * Implements inter-task affinity and anti-affinity (kube-scheduler's InterPodAffinity). It applies both the
+ * incoming task's terms and the terms of placed tasks, so anti-affinity is symmetric.
  *
- * The first task of a kind that wants to be near its own kind may go anywhere in a domain: somebody has to begin.
+ * If a task requires affinity to tasks like itself and none exists yet, it may go to any node that has the
+ * topology label. Otherwise the first task could never be scheduled.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
@@ -19,11 +20,14 @@ import { fillNormalized } from '../normalized-score.ts';
 import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
 
 interface FilterState {
-  /** Counts, in this order: tasks to be near to, tasks to be far from, tasks that want to be far from this one. */
+  /**
+   * Per-domain counts, in this order: tasks that match the required affinity, tasks that match the required
+   * anti-affinity, and tasks whose own anti-affinity selects this task.
+   */
   ledger: DomainLedger;
   near: number;
   far: number;
-  /** The terms of `near` select the task itself. */
+  /** Whether the task matches all of its own required affinity terms. */
   isOfItsKind: boolean;
 }
 
@@ -73,13 +77,13 @@ export const interTaskAffinity = {
   relax({ spec }) {
     const relaxations: Relaxation[] = [];
     for (const [kind, text] of [
-      ['podAffinity', 'affinity to other tasks'],
-      ['podAntiAffinity', 'anti-affinity to other tasks'],
+      ['podAffinity', 'pod affinity'],
+      ['podAntiAffinity', 'pod anti-affinity'],
     ] as const) {
       if (!spec.affinity?.[kind]?.requiredDuringSchedulingIgnoredDuringExecution?.length) continue;
       relaxations.push({
         kind,
-        text: `if the required ${text} were dropped`,
+        text: `if the required ${text} were removed`,
         change: ({ affinity = {} }) => {
           const { requiredDuringSchedulingIgnoredDuringExecution: _dropped, ...rest } = affinity[kind] ?? {};
           return { affinity: { ...affinity, [kind]: rest } };
@@ -90,7 +94,8 @@ export const interTaskAffinity = {
   },
 
   hint(event, task, snapshot) {
-    // A node that goes takes its tasks out of its domain, and who they kept out of it may come.
+    // Removing a node removes its tasks from their domain, which may admit tasks that their anti-affinity
+    // blocked.
     if (event.type === 'NodeAdded' || event.type === 'NodeRemoved') return true;
     if (event.type === 'NodeChanged') return event.changes.has('labels');
     const { identity } = event;
@@ -120,7 +125,7 @@ export const interTaskAffinity = {
   },
 
   explainScore: (state, _snapshot, slot) =>
-    `preferences for and against the tasks around it add up to ${weightAt(state, slot)}`,
+    `pod affinity and anti-affinity weights sum to ${weightAt(state, slot)}`,
 
   scoreSlot: (state, _snapshot, slot) => weightAt(state, slot),
 
@@ -139,7 +144,10 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
   return { topologyKey, amountOf, countsEnding: true };
 }
 
-/** One per topology key: what tasks that hold some of these terms add to their domains. */
+/**
+ * Returns one counting rule per topology key, which sums the amounts of the given terms that placed tasks
+ * declare.
+ */
 function heldDimensions(terms: readonly HeldTerm[], amount: (term: HeldTerm) => number): Dimension[] {
   const relevant = new Set(terms.map(({ key }) => key));
   return [...new Set(terms.map(({ topologyKey }) => topologyKey))].map((topologyKey) =>
@@ -166,15 +174,15 @@ function refusal({ ledger, near, far, isOfItsKind }: FilterState, slot: number):
     if ((counts[at]!.sumAt(slot) ?? 0) === 0) continue;
     const key = counts[at]!.topology.key;
     return at < near + far
-      ? `breaking anti-affinity over ${key}`
-      : `refused by anti-affinity of tasks there over ${key}`;
+      ? `violating pod anti-affinity (topologyKey ${key})`
+      : `violating the pod anti-affinity of existing tasks (topologyKey ${key})`;
   }
   let missing: string | undefined;
   for (let at = 0; at < near; at++) {
     const sum = counts[at]!.sumAt(slot);
     const { key } = counts[at]!.topology;
-    if (sum === undefined) return `without label ${key}`;
-    if (sum === 0) missing ??= `without tasks it must be near to over ${key}`;
+    if (sum === undefined) return `missing topology label ${key}`;
+    if (sum === 0) missing ??= `not matching pod affinity (topologyKey ${key})`;
   }
   return missing !== undefined && !(isOfItsKind && nobodyIsThere(counts, near)) ? missing : undefined;
 }
@@ -184,7 +192,10 @@ function nobodyIsThere(counts: DomainLedger['counts'], near: number): boolean {
   return true;
 }
 
-/** Whether refusals of the task may end because another task was placed somewhere. */
+/**
+ * Reports whether placing another task could make this task schedulable, through required affinity or a hard
+ * spread constraint.
+ */
 export function waitsForOthers({ relations }: SchedulingTask): boolean {
   return relations.near.length > 0 || relations.spread.some(({ isHard }) => isHard);
 }

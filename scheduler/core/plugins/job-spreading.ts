@@ -1,7 +1,7 @@
 /**
- * Spreads the tasks of a job over nodes, so that one node's loss takes as few of them as may be (Borg,
- * EuroSys'15 section 3.2: spreading over failure domains). The node with most of them scores 0, one
- * without any 100.
+ * Spreads a job's tasks over nodes, so that a node failure affects as few of them as possible (Borg,
+ * EuroSys'15 section 3.2, spreading over failure domains). The node with the most tasks of the job scores 0,
+ * and a node with none scores 100.
  */
 
 import type { Tally } from '../cell/tally.ts';
@@ -21,7 +21,7 @@ export const jobSpreading = {
   },
 
   explainScore: ({ counts, most }, _snapshot, slot) =>
-    `${counts.get(slot) ?? 0} of its job's tasks there, ${most} where most are`,
+    `${counts.get(slot) ?? 0} of the job's tasks on this node (highest: ${most})`,
 
   scoreSlot: (holders, _snapshot, slot) => scoreAt(holders, slot),
 

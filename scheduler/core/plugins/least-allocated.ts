@@ -1,7 +1,7 @@
 /**
- * Spreads: the emptier the node would be, the better, so that each task has air (kube-scheduler's
- * LeastAllocated). The mean free share of cpu, memory and whatever else the task asks for, with the task on
- * the node. The opposite of best fit; a profile has one of the two.
+ * Spreads load by preferring the emptiest node, which leaves each task headroom (kube-scheduler's
+ * LeastAllocated). The score is the mean free percentage, after placement, of CPU, memory and any other
+ * requested resource. This is the opposite of BestFit, and a profile uses only one of the two.
  */
 import type { Plugin } from '../plugin.ts';
 import { bestFit, type Packed, usedWithIt } from './best-fit.ts';
@@ -20,7 +20,10 @@ export const leastAllocated = {
   scoreSlot: (packed, _snapshot, slot) => freeShare(packed, slot),
 } satisfies Plugin<never, Packed[]>;
 
-/** A resource the node has none of, or too little, counts as full. */
+/**
+ * Returns the mean free percentage after placement. A resource that the node lacks or has too little of
+ * counts as full.
+ */
 function freeShare(packed: readonly Packed[], slot: number): number {
   let sum = 0;
   for (const { amount, columns } of packed) {

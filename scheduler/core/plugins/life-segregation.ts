@@ -1,14 +1,14 @@
 /**
- * Keeps tasks that live long and tasks that end soon on different nodes (Fenzo's segregation of long and short
- * jobs), so that nodes of short ones become empty and can go. A node scores the share of its tasks that live
- * as long as this one; an empty node 50, between the right and the wrong company.
+ * Keeps services and batch tasks on separate nodes (Fenzo's segregation of long and short jobs), so that
+ * batch nodes become empty and can be scaled down. A node's score is the percentage of its tasks that are of
+ * the same type as this task. An empty node scores a neutral 50.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
 
-/** Of the task: whether it lives long. */
+/** Whether the task being scheduled is a long-running service. */
 type ScoreState = Pick<SchedulingTask, 'livesLong'>;
 
 export const lifeSegregation = {
@@ -21,7 +21,7 @@ export const lifeSegregation = {
   },
 
   explainScore: (_state, { longLived, shortLived }, slot) =>
-    `${longLived[slot]} tasks there live long, ${shortLived[slot]} end soon`,
+    `${longLived[slot]} long-running and ${shortLived[slot]} batch tasks on this node`,
 
   scoreSlot: scoreAt,
 } satisfies Plugin<never, ScoreState>;

@@ -1,6 +1,4 @@
-/**
- * Where a task must be (nodeSelector and required node affinity) and where it would rather be (preferred).
- */
+/** Filters nodes by nodeSelector and required node affinity, and scores them by preferred node affinity. */
 import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-spec.ts';
@@ -9,12 +7,12 @@ import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
 
-/** Who asks; what a decision does not need may be missing. */
+/** The fields of a task that node affinity needs. */
 type Asking = Pick<SchedulingTask, 'nodeSelector' | 'nodeAffinity'>;
 
 interface FilterState {
   selector: readonly Requirement[];
-  /** Undefined: no required affinity. */
+  /** The terms of the required node affinity, or undefined if the task has none. */
   terms: readonly NodeSelectorTerm[] | undefined;
 }
 
@@ -24,7 +22,7 @@ type Preferences = NonNullable<
 
 interface ScoreState {
   preferences: Preferences;
-  /** Sum of their weights: what a node scores 100 for. */
+  /** The sum of all preference weights. A node that matches every preference scores 100. */
   sum: number;
   verdicts: Uint8Array;
 }
@@ -47,7 +45,7 @@ export const nodeAffinity = {
 
   relax: ({ spec }) => [...selectorRelaxations(spec), ...affinityRelaxations(spec)],
 
-  /** Worth another try only if this very node would do now. */
+  /** Requeues the task only if the affected node now matches. */
   hint(event, task, snapshot) {
     if (event.type === 'NodeChanged' ? !event.changes.has('labels') : event.type !== 'NodeAdded')
       return false;
@@ -68,7 +66,7 @@ export const nodeAffinity = {
   },
 
   explainScore: (state, snapshot, slot) =>
-    `${Math.floor(scoreOf(state, snapshot, slot))} % of its preferences met, by weight`,
+    `matches ${Math.floor(scoreOf(state, snapshot, slot))} % of the preferred node affinity, by weight`,
 
   scoreSlot: scoreOf,
 } satisfies Plugin<FilterState, ScoreState>;
@@ -76,7 +74,7 @@ export const nodeAffinity = {
 function selectorRelaxations({ nodeSelector = {} }: Task['spec']): Relaxation[] {
   return Object.entries(nodeSelector).map(([label, value]) => ({
     kind: 'nodeSelector',
-    text: `if nodeSelector did not ask for ${label}=${value}`,
+    text: `if ${label}=${value} were removed from nodeSelector`,
     change: ({ nodeSelector: { [label]: _dropped, ...others } = {} }) => ({ nodeSelector: others }),
   }));
 }
@@ -87,10 +85,13 @@ function affinityRelaxations({ affinity }: Task['spec']): Relaxation[] {
     const { requiredDuringSchedulingIgnoredDuringExecution: _dropped, ...preferred } = nodeAffinity ?? {};
     return { affinity: { ...others, nodeAffinity: preferred } };
   };
-  return [{ kind: 'nodeAffinity', text: 'if the required node affinity were dropped', change }];
+  return [{ kind: 'nodeAffinity', text: 'if the required node affinity were removed', change }];
 }
 
-/** Of the node alone, so that it stands whatever becomes of other nodes. */
+/**
+ * Returns the percentage of preference weights that the node matches. It is not normalized against other
+ * nodes, so it can be cached.
+ */
 function scoreOf({ preferences, sum }: ScoreState, { names, labels }: Snapshot, slot: number): number {
   let matched = 0;
   for (const { weight, preference } of preferences) {
@@ -99,7 +100,9 @@ function scoreOf({ preferences, sum }: ScoreState, { names, labels }: Snapshot, 
   return (100 * matched) / sum;
 }
 
-/** Whether the task's selector and required affinity let it on a slot. */
+/**
+ * Returns a function that reports whether a node matches the task's nodeSelector and required node affinity.
+ */
 export function admitsByAffinity(task: Asking, snapshot: Snapshot): (slot: number) => boolean {
   const state = filterState(task);
   return state ? (slot) => refusal(state, snapshot, slot) === undefined : () => true;

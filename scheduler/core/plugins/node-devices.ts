@@ -1,6 +1,6 @@
 /**
- * GPUs by the thousandth: a part of one must be free on a single device, whole ones on as many devices that
- * nobody shares. The sum over the node is NodeResourcesFit's to check.
+ * Filters nodes by free GPU capacity, in thousandths of a GPU. A fractional request must fit on a single GPU,
+ * and a request for whole GPUs needs that many unshared GPUs. NodeResourcesFit checks the node's total.
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
@@ -24,8 +24,8 @@ export const nodeDevices = {
     {
       reason:
         milli < wholeDevice
-          ? `without a GPU that has ${milli} milli free`
-          : `without ${milli / wholeDevice} GPUs that nobody shares`,
+          ? `without a single GPU that has ${milli} thousandths free`
+          : `without ${milli / wholeDevice} completely free ${milli === wholeDevice ? 'GPU' : 'GPUs'}`,
     },
   ],
 

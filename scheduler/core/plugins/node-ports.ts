@@ -1,4 +1,7 @@
-/** Tasks share the network of their node: a port on it goes to one task at a time. */
+/**
+ * Rejects nodes on which one of the task's host ports is in use. Only one task at a time can bind a host
+ * port.
+ */
 import { feasible, type Plugin } from '../plugin.ts';
 
 export const nodePorts = {
@@ -21,7 +24,7 @@ export const nodePorts = {
   explain: (ports, snapshot, slot) =>
     ports
       .filter((port) => snapshot.isPortTaken(port, slot))
-      .map((port) => ({ reason: `port ${port} taken` })),
+      .map((port) => ({ reason: `with host port ${port} in use` })),
 
   relax: (_task, _snapshot, { ports }) =>
     ports.length === 0
@@ -29,7 +32,7 @@ export const nodePorts = {
       : [
           {
             kind: 'ports',
-            text: `if it did not need ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(', ')}`,
+            text: `if it did not need host ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(', ')}`,
             change: ({ containers }) => ({
               containers: containers.map(({ ports: _dropped, ...container }) => container),
             }),

@@ -1,4 +1,4 @@
-/** Only a node whose condition Ready is True takes new tasks. */
+/** Rejects nodes whose Ready condition is not True. */
 import { feasible, type Plugin } from '../plugin.ts';
 
 export const nodeReady = {

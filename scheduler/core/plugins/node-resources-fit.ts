@@ -1,5 +1,6 @@
 /**
- * What the task requests must be free on the node: cpu, memory, ephemeral-storage, extended resources, pods.
+ * Rejects nodes that lack the free resources that the task requests: cpu, memory, ephemeral-storage, extended
+ * resources and pods.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
@@ -8,16 +9,19 @@ import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 
 export interface Need {
   resource: string;
-  /** In milli for cpu, whole units else; never 0: who asks for nothing of a resource is not refused for it. */
+  /**
+   * The requested amount, in millicores for CPU and whole units otherwise. Never 0, because a zero request
+   * cannot reject a node.
+   */
   amount: number;
-  /** Undefined when no node has any. */
+  /** The resource's columns in the node table, or undefined if no node has the resource. */
   columns: ResourceColumns | undefined;
 }
 
 export const nodeResourcesFit = {
   name: 'NodeResourcesFit',
 
-  /** Of a task that may use a reservation, ReservedRoom speaks. */
+  /** Skips tasks that may use a reservation, which the ReservedRoom plugin filters instead. */
   preFilter: ({ requests, reservation }, snapshot) =>
     reservation === undefined ? needsOf(requests, snapshot) : undefined,
 
@@ -34,13 +38,13 @@ export const nodeResourcesFit = {
 
   explain: (needs, _snapshot, slot) => needs.flatMap((need) => shortageOf(need, slot)),
 
-  /** Worth another try only if this very node would do now. */
+  /** Requeues the task only if it now fits on the affected node. */
   hint: (event, task, snapshot) =>
     (event.type !== 'NodeChanged' || event.changes.has('allocatable')) &&
     isFree(needsOf(task.requests, snapshot), event.slot),
 } satisfies Plugin<Need[]>;
 
-/** Whether the node itself has all of it. */
+/** Reports whether the node has enough of every resource free, not counting reservations. */
 export function isFree(needs: readonly Need[], slot: number): boolean {
   for (let at = 0; at < needs.length; at++) {
     const { amount, columns } = needs[at]!;
@@ -56,7 +60,10 @@ export function needsOf(requests: SchedulingTask['requests'], snapshot: Snapshot
   return needs;
 }
 
-/** A function of its own, so that the engine sees one tight loop over two arrays. */
+/**
+ * Rejects the nodes with less than `amount` free. A separate function, so that the JavaScript engine
+ * optimizes one tight loop over two arrays.
+ */
 function refuseWhereShort(free: Float64Array, amount: number, verdicts: Uint8Array, mark: number): void {
   for (let slot = 0; slot < verdicts.length; slot++) {
     if (amount > free[slot]! && verdicts[slot] === feasible) verdicts[slot] = mark;

@@ -1,4 +1,4 @@
-/** A cordoned node takes nothing new, but from tasks that tolerate being there (as in kube-scheduler). */
+/** Rejects cordoned nodes unless the task tolerates the unschedulable taint, as in kube-scheduler. */
 import type { Taint } from '../../../api/kinds/nodes/node.ts';
 import { tolerates } from '../../../api/kinds/nodes/node-match.ts';
 import { taints } from '../../../api/kinds/nodes/taints.ts';

@@ -1,4 +1,7 @@
-/** Higher priority first, then who has waited longer, then by name: a total order, so the queue is deterministic. */
+/**
+ * Sorts the queue by highest priority, then oldest task, then name. The order is total, so scheduling is
+ * deterministic.
+ */
 import type { Plugin } from '../plugin.ts';
 
 export const prioritySort = {

@@ -1,21 +1,24 @@
 /**
- * Scores utilisation along a curve of one's own, resource by resource (kube-scheduler's
- * RequestedToCapacityRatio): packs extended resources while it spreads cpu, say.
+ * Scores each resource's utilization along a configurable curve (kube-scheduler's RequestedToCapacityRatio),
+ * for example to pack extended resources while spreading CPU.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { ResourceColumns } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
 
-/** A corner of the curve: `utilization` in percent, `score` from 0 to 100. */
+/** A point on the scoring curve. `utilization` is a percentage and `score` is between 0 and 100. */
 export interface ShapePoint {
   utilization: number;
   score: number;
 }
 
 export interface RatioOptions {
-  /** Utilisation must grow from point to point; outside of them the curve is flat. */
+  /**
+   * The points of the curve, in order of increasing utilization. The curve is flat before the first point and
+   * after the last.
+   */
   shape: readonly ShapePoint[];
-  /** Weight by resource; default cpu and memory, 1 each. */
+  /** The weight of each resource. Defaults to 1 each for cpu and memory. */
   resources?: Readonly<Record<string, number>>;
 }
 
@@ -32,9 +35,9 @@ export function requestedToCapacityRatio({ shape, resources = { cpu: 1, memory: 
     let sum = 0;
     let weights = 0;
     for (const { weight, amount, columns } of weighed) {
-      // Whole numbers all the way, as in kube-scheduler.
+      // Truncate to integers at every step, as kube-scheduler does.
       const score = Math.trunc(onCurve(shape, utilization(columns, amount, slot)));
-      // As in kube-scheduler, a resource that scores nothing has no say.
+      // As in kube-scheduler, a resource that scores 0 is left out of the weighted mean.
       if (score <= 0) continue;
       sum += weight * score;
       weights += weight;
@@ -60,21 +63,24 @@ export function requestedToCapacityRatio({ shape, resources = { cpu: 1, memory: 
       const used = weighed.map(
         ({ resource, columns, amount }) => `${resource} ${utilization(columns, amount, slot)} %`,
       );
-      return `${used.join(', ')} used with it there`;
+      return `${used.join(', ')} allocated with this task`;
     },
 
     scoreSlot: (weighed, _snapshot, slot) => scoreOf(weighed, slot),
   } satisfies Plugin<never, Weighed[]>;
 }
 
-/** In whole percent; 100 where the node has none of it or too little. */
+/**
+ * Returns the utilization after placement as a whole percentage, or 100 if the node has none or too little of
+ * the resource.
+ */
 function utilization(columns: ResourceColumns | undefined, amount: number, slot: number): number {
   const allocatable = columns?.allocatable[slot] ?? 0;
   if (!columns || allocatable <= 0) return 100;
   return Math.trunc(Math.min(100, (100 * (columns.used[slot]! + amount)) / allocatable));
 }
 
-/** Piecewise linear. */
+/** Returns the score for a utilization, interpolating linearly between the points of the curve. */
 export function onCurve(shape: readonly ShapePoint[], at: number): number {
   const next = shape.findIndex(({ utilization }) => at <= utilization);
   const right = shape[next] ?? shape.at(-1);
@@ -85,13 +91,17 @@ export function onCurve(shape: readonly ShapePoint[], at: number): number {
 }
 
 function refuseBadShape(shape: readonly ShapePoint[]): void {
-  if (shape.length === 0) throw new ApiError('Invalid', 'the shape needs at least one point');
+  if (shape.length === 0)
+    throw new ApiError('Invalid', 'the scoring curve (shape) must have at least one point');
   for (const [position, { utilization, score }] of shape.entries()) {
     if (!(utilization >= 0 && utilization <= 100))
-      throw new ApiError('Invalid', `utilization ${utilization} is not between 0 and 100`);
+      throw new ApiError('Invalid', `shape utilization ${utilization} must be between 0 and 100`);
     if (!(score >= 0 && score <= 100))
-      throw new ApiError('Invalid', `score ${score} is not between 0 and 100`);
+      throw new ApiError('Invalid', `shape score ${score} must be between 0 and 100`);
     if (position > 0 && utilization <= shape[position - 1]!.utilization)
-      throw new ApiError('Invalid', `utilization ${utilization} does not grow from point to point`);
+      throw new ApiError(
+        'Invalid',
+        `shape utilization ${utilization} must be greater than that of the previous point`,
+      );
   }
 }

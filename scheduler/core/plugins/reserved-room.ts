@@ -1,6 +1,7 @@
 /**
- * Tasks that may use a reservation: what is left in its units is free for them, and preferred to other room. Has no say in
- * any other task; for these it takes the place of NodeResourcesFit.
+ * Schedules tasks that may use a reservation. Unused capacity in the reservation's units counts as free for
+ * them and is preferred over other capacity. For these tasks the plugin replaces NodeResourcesFit, and it
+ * ignores all other tasks.
  */
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
@@ -10,9 +11,9 @@ import { isFree, type Need, needsOf, shortageOf } from './node-resources-fit.ts'
 interface Reserved {
   reservation: string;
   requests: SchedulingTask['requests'];
-  /** Of the node, where no unit has the room. */
+  /** The resources that the task needs from the node if it fits in no reservation unit. */
   needs: readonly Need[];
-  /** Of the node in any case. */
+  /** The `pods` resource, which the task needs from the node even inside a reservation unit. */
   places: readonly Need[];
 }
 
@@ -46,7 +47,9 @@ export const reservedRoom = {
   scoreSlot: scoreOf,
 
   explainScore: (state, snapshot, slot) =>
-    isInUnit(state, snapshot, slot) ? 'room of its reservation' : 'no room of its reservation',
+    isInUnit(state, snapshot, slot)
+      ? "fits in the task's reservation on this node"
+      : 'no reserved capacity for the task on this node',
 } satisfies Plugin<Reserved, Reserved>;
 
 function reservedFor(task: SchedulingTask, snapshot: Snapshot): Reserved | undefined {

@@ -1,9 +1,9 @@
-/** Holds tasks back as long as they have scheduling gates (kube-scheduler's SchedulingGates). */
+/** Keeps a task out of the queue while it has scheduling gates (kube-scheduler's SchedulingGates). */
 import type { Plugin } from '../plugin.ts';
 
 export const schedulingGates = {
   name: 'SchedulingGates',
 
   preEnqueue: ({ gates = [] }) =>
-    gates.length === 0 ? undefined : `held back by its scheduling gates: ${gates.join(', ')}`,
+    gates.length === 0 ? undefined : `blocked by scheduling gates: ${gates.join(', ')}`,
 } satisfies Plugin;

@@ -1,7 +1,7 @@
 /**
- * Strands as little as may be (the aim of Borg's hybrid score, EuroSys'15 section 3.2): what is free of one
- * resource is of no use where another has run out. 100 less the part of the node that would be left beyond what
- * its scarcest resource allows for; with best fit beside it, this is the hybrid.
+ * Minimizes stranded resources: free capacity that is unusable because another resource on the node has run
+ * out (the aim of Borg's hybrid score, EuroSys'15 section 3.2). The score is 100 minus the mean percentage
+ * that would be free in excess of the scarcest resource. Combined with BestFit, this gives the hybrid score.
  */
 import type { Plugin } from '../plugin.ts';
 import { bestFit, type Packed, usedWithIt } from './best-fit.ts';
@@ -20,7 +20,7 @@ export const stranding = {
   scoreSlot: (packed, _snapshot, slot) => scoreOf(packed, slot),
 } satisfies Plugin<never, Packed[]>;
 
-/** Resources the node has none of do not count. */
+/** Returns the node's stranding score, ignoring resources that the node does not have. */
 function scoreOf(packed: readonly Packed[], slot: number): number {
   let sum = 0;
   let least = 1;

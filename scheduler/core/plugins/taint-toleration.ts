@@ -1,6 +1,7 @@
 /**
- * Taints keep tasks away that do not tolerate them: NoSchedule and NoExecute refuse, PreferNoSchedule
- * lowers the score. Nodes with equal taints share a taint set, so tolerations are matched once per set.
+ * Keeps tasks off nodes whose taints they do not tolerate. NoSchedule and NoExecute reject the node, and
+ * PreferNoSchedule lowers its score. Nodes with the same taints share a taint set, so tolerations are matched
+ * once per set.
  */
 import type { Taint } from '../../../api/kinds/nodes/node.ts';
 import { tolerates } from '../../../api/kinds/nodes/node-match.ts';
@@ -9,10 +10,10 @@ import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin } from '../plugin.ts';
 
-/** Taints that say how a node is, not whom it is for. */
+/** The prefix of taints that reflect a node's condition, as opposed to dedicating it to certain workloads. */
 export const stateTaintPrefix = 'node.kubernetes.io/';
 
-/** By taint set: how many of its taints the task does not tolerate. */
+/** The number of taints that the task does not tolerate, indexed by taint set. */
 type Intolerable = Float64Array;
 
 interface FilterState {
@@ -37,7 +38,7 @@ export const taintToleration = {
 
   admits: ({ intolerable }, { taintSet }, slot) => intolerable[taintSet[slot]!] === 0,
 
-  /** The first such taint, as kube-scheduler says it: one node is counted under one taint. */
+  /** Reports only the first untolerated taint, as kube-scheduler does, so that each node is counted once. */
   explain({ tolerations }, { taintSet, taintSets }, slot) {
     const taint = (taintSets[taintSet[slot]!] ?? []).find(
       (one) => isHard(one) && !tolerates(tolerations, one),
@@ -45,7 +46,10 @@ export const taintToleration = {
     return [{ reason: `untolerated taint ${taint ? taintText(taint) : ''}` }];
   },
 
-  /** One for each taint that some node has, but for those that say how a node is: they go when it is well. */
+  /**
+   * Suggests tolerating each taint found on any node, except node condition taints, which disappear when the
+   * node is healthy.
+   */
   relax: (_task, { taintSets, taintSet, present, size }) => {
     const taints = new Map<string, Taint>();
     for (let slot = 0; slot < size; slot++)
@@ -60,7 +64,7 @@ export const taintToleration = {
     }));
   },
 
-  /** Worth another try only if this very node would do now. */
+  /** Requeues the task only if it now tolerates the affected node's taints. */
   hint(event, { tolerations }, { taintSet, taintSets }) {
     if (event.type === 'NodeChanged' ? !event.changes.has('taints') : event.type !== 'NodeAdded')
       return false;
@@ -76,12 +80,12 @@ export const taintToleration = {
   },
 
   explainScore: (intolerable, { taintSet }, slot) =>
-    `${intolerable[taintSet[slot]!]} taints that it would rather avoid`,
+    `${intolerable[taintSet[slot]!]} untolerated PreferNoSchedule taints`,
 
   scoreSlot: (intolerable, { taintSet }, slot) => scoreOf(intolerable[taintSet[slot]!]!),
 } satisfies Plugin<FilterState, Intolerable>;
 
-/** Whether the task tolerates what would keep it off a slot. */
+/** Returns a function that reports whether the task tolerates a node's NoSchedule and NoExecute taints. */
 export function admitsByTaints(
   { tolerations }: SchedulingTask,
   snapshot: Snapshot,
@@ -90,7 +94,10 @@ export function admitsByTaints(
   return intolerable ? (slot) => intolerable[snapshot.taintSet[slot]!] === 0 : () => true;
 }
 
-/** Undefined when the task lives with all of them, which is the usual case. */
+/**
+ * Counts the untolerated taints in each taint set. Returns undefined in the common case that the task
+ * tolerates all of them.
+ */
 function countIntolerable(
   taintSets: readonly (readonly Taint[])[],
   tolerations: readonly Toleration[],
@@ -108,7 +115,10 @@ function countIntolerable(
   return any ? intolerable : undefined;
 }
 
-/** 100, 25, 11, 6 …: of the node alone, so that it stands whatever becomes of other nodes. */
+/**
+ * Maps 0, 1, 2, 3… untolerated taints to 100, 25, 11, 6…. The score is not normalized against other nodes, so
+ * it can be cached.
+ */
 function scoreOf(count: number): number {
   return 100 / (1 + count) ** 2;
 }

@@ -1,7 +1,8 @@
 /**
- * Tasks of a kind lie evenly over domains (zones, racks, hosts): no domain has more than `maxSkew` tasks above
- * the one with the fewest (kube-scheduler's PodTopologySpread, KEP-895, KEP-3022, KEP-3094). Hard constraints
- * refuse nodes, soft ones score them: the fewer like tasks in a node's domains, the better.
+ * Spreads matching tasks evenly over topology domains such as zones, racks and hosts, so that no domain has
+ * more than `maxSkew` tasks above the emptiest (kube-scheduler's PodTopologySpread; KEP-895, KEP-3022,
+ * KEP-3094). Hard constraints reject nodes. Soft constraints give higher scores to nodes whose domains have
+ * fewer matching tasks.
  */
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
@@ -19,7 +20,7 @@ interface Counted {
 }
 
 interface FilterState extends Counted {
-  /** By rule: 1 where the task itself will count. */
+  /** For each constraint, 1 if the task matches the constraint's own selector and otherwise 0. */
   own: readonly number[];
 }
 
@@ -55,8 +56,8 @@ export const topologySpread = {
     return [
       {
         reason: isIn
-          ? `over maxSkew ${rule.maxSkew} of ${rule.topologyKey}`
-          : `without label ${rule.topologyKey}`,
+          ? `violating topology spread over ${rule.topologyKey} (maxSkew ${rule.maxSkew})`
+          : `missing topology label ${rule.topologyKey}`,
       },
     ];
   },
@@ -67,7 +68,7 @@ export const topologySpread = {
       .map(
         (dropped): Relaxation => ({
           kind: 'topologySpread',
-          text: `if it need not be spread over ${dropped.topologyKey}`,
+          text: `if the topology spread constraint on ${dropped.topologyKey} were removed`,
           change: ({ topologySpreadConstraints = [] }: Task['spec']) => ({
             topologySpreadConstraints: topologySpreadConstraints.filter((one) => one !== dropped),
           }),
@@ -94,11 +95,15 @@ export const topologySpread = {
   explainScore: ({ rules, ledger }, _snapshot, slot) =>
     rules
       .map(
-        ({ topologyKey }, at) => `${ledger.counts[at]?.sumAt(slot) ?? 'no'} like tasks in its ${topologyKey}`,
+        ({ topologyKey }, at) =>
+          `${ledger.counts[at]?.sumAt(slot) ?? 'no'} matching tasks in the same ${topologyKey}`,
       )
       .join(', '),
 
-  /** Like tasks in its domains; those of a topology with more domains weigh more, as they are fewer in each. */
+  /**
+   * Returns the weighted number of matching tasks in the node's domains. A topology with more domains has a
+   * higher weight, because each of its domains holds fewer tasks.
+   */
   scoreSlot({ rules, ledger }, _snapshot, slot) {
     let score = 0;
     for (let at = 0; at < rules.length; at++) {
@@ -110,14 +115,19 @@ export const topologySpread = {
     return score;
   },
 
-  /** A node that lacks one of the labels scores 0. */
+  /**
+   * Gives the highest score to the node with the fewest matching tasks. A node that lacks one of the topology
+   * labels scores 0.
+   */
   normalize: (raw, { least, most }) =>
     Number.isNaN(raw) ? 0 : most === 0 ? 100 : (100 * (most + least - raw)) / most,
 
   ledgerOf: ({ ledger }) => ledger,
 } satisfies Plugin<FilterState, ScoreState>;
 
-/** Only nodes that have the labels of all the rules count. */
+/**
+ * Builds the per-domain task counts. Only nodes that have the topology labels of all constraints are counted.
+ */
 function ledgerFor(rules: readonly SpreadRule[], task: SchedulingTask, snapshot: Snapshot): DomainLedger {
   const topologies = rules.map(({ topologyKey }) => snapshot.topology(topologyKey));
   const admitsAffinity = admitsByAffinity(task, snapshot);
@@ -136,7 +146,7 @@ function ledgerFor(rules: readonly SpreadRule[], task: SchedulingTask, snapshot:
   return new DomainLedger(snapshot, dimensions);
 }
 
-/** The first rule that refuses the slot; -1 when none does. */
+/** Returns the index of the first constraint that rejects the node, or -1 if the node passes. */
 function refusingRule({ rules, ledger, own }: FilterState, slot: number): number {
   for (let at = 0; at < rules.length; at++) {
     const { maxSkew, minDomains } = rules[at]!;

@@ -1,7 +1,8 @@
 /**
- * Tasks go where the volumes of their claims are. For a claim without one there must be a node with the room: the
- * API server makes the volume there when it binds the task (kube-scheduler's VolumeBinding for volumes that wait
- * for their first consumer, and of VolumeRestrictions what it says of ReadWriteOncePod).
+ * Restricts a task to the node that holds the volumes of its PersistentVolumeClaims. An unbound claim needs a
+ * node with enough disk space, where the API server provisions the volume when it binds the task. Corresponds
+ * to kube-scheduler's VolumeBinding for WaitForFirstConsumer volumes, and to the ReadWriteOncePod check of
+ * VolumeRestrictions.
  */
 
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
@@ -9,19 +10,19 @@ import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 
 interface FilterState {
-  /** Of a claim nobody can have now. */
+  /** Why one of the task's claims cannot be used on any node at present. */
   problem: string | undefined;
-  /** Where volumes are, each with the name of its claim. */
+  /** The node of each existing volume, with the name of its claim. */
   places: readonly { node: string; claim: string }[];
-  /** Volumes are to be made, and take so much of the disk. */
+  /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
   makesVolumes: boolean;
   bytes: number;
-  /** What the task asks for beside them. */
+  /** The task's own ephemeral-storage request, in addition to the new volumes. */
   requested: number;
   disk: ResourceColumns | undefined;
 }
 
-/** Volumes are made on the disk that tasks share. */
+/** The resource that local volumes are charged to. They share a disk with the tasks' ephemeral storage. */
 export const diskResource = 'ephemeral-storage';
 
 export const volumeBinding = {
@@ -63,7 +64,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   const states = claims.map((key) => ({ claim: nameOf(key), ...snapshot.claim(key) }));
   const [bad] = states.filter(({ problem }) => problem !== undefined);
   return {
-    problem: bad && `claim ${bad.claim} ${bad.problem}`,
+    problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
     places: states.flatMap(({ claim, node }) => (node === undefined ? [] : [{ claim, node }])),
     makesVolumes: states.some((state) => state.bytes !== undefined),
     bytes: bytesToMake(task, snapshot),
@@ -72,7 +73,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   };
 }
 
-/** Of the disk of whatever node it goes to, for volumes that do not exist yet. */
+/** Returns the disk space needed on the task's node for volumes that have not been provisioned yet. */
 export function bytesToMake({ claims = [] }: SchedulingTask, snapshot: Snapshot): number {
   return claims.reduce((sum, key) => sum + (snapshot.claim(key).bytes ?? 0), 0);
 }
@@ -82,11 +83,11 @@ function refusal(
   { names, givesVolumes }: Snapshot,
   slot: number,
 ): Rejection | undefined {
-  if (problem !== undefined) return { reason: `of no use while ${problem}` };
+  if (problem !== undefined) return { reason: `excluded (${problem})` };
   const elsewhere = places.find(({ node }) => node !== names[slot]);
-  if (elsewhere) return { reason: `without the volume of claim ${elsewhere.claim}` };
+  if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
   if (!makesVolumes) return undefined;
-  if (givesVolumes[slot] !== 1) return { reason: 'without a place for volumes' };
+  if (givesVolumes[slot] !== 1) return { reason: 'unable to provision local volumes' };
   const missing = requested + bytes - Math.max(0, disk?.free[slot] ?? 0);
   if (missing <= 0) return undefined;
   const allocatable = disk?.allocatable[slot] ?? 0;
@@ -98,7 +99,7 @@ function refusal(
 
 function described(key: string, snapshot: Snapshot): string {
   const { node } = snapshot.claim(key);
-  return `claim ${nameOf(key)}${node === undefined ? '' : `, whose volume is on ${node}`}`;
+  return `PersistentVolumeClaim "${nameOf(key)}"${node === undefined ? '' : `, whose volume is on ${node}`}`;
 }
 
 function nameOf(key: string): string {

@@ -98,7 +98,12 @@ describe('a claim', () => {
     ],
     ['of many nodes', 'n1', { accessModes: ['ReadWriteMany'] }, 'asks for a volume of many nodes'],
     ['of a class that makes none', 'n1', { storageClassName: 'fast' }, 'class "fast" makes none'],
-    ['of a node without a place for volumes', 'plain', {}, 'node plain, which has no place for volumes'],
+    [
+      'of a node unable to provision local volumes',
+      'plain',
+      {},
+      'node plain, which has no place for volumes',
+    ],
     ['that names a volume nobody has', 'n1', { volumeName: 'kept' }, 'waits for volume kept'],
   ] as const)('%s is refused to a task', async (_case, node, spec, message) => {
     const name = `c${message.length}`;

@@ -82,8 +82,8 @@ describe('why', () => {
     const required = { requiredDuringSchedulingIgnoredDuringExecution: terms };
     const affinity = { podAffinity: required, podAntiAffinity: required };
     expect(texts(ask(words, { affinity }))).toEqual([
-      'if the required affinity to other tasks were dropped: n2',
-      'if the required anti-affinity to other tasks were dropped: n1',
+      'if the required pod affinity were dropped: n2',
+      'if the required anti-pod affinity were dropped: n1',
     ]);
     const topologySpreadConstraints = [
       {
