@@ -1,11 +1,14 @@
-/** Writes of what a cache said: an object that changed or went meanwhile comes back by its event, and is decided again. */
+/**
+ * Runs a write that is based on cached data, and ignores Conflict and NotFound. If the object has changed or
+ * been deleted, its watch event triggers another reconcile.
+ */
 import { hasReason } from '../api/meta/api-error.ts';
 
 export async function ignoringChanges(write: () => Promise<unknown>): Promise<undefined> {
   await isWritten(write);
 }
 
-/** The same, for who has more to do once it is written. */
+/** Like `ignoringChanges`, but returns whether the write succeeded. */
 export async function isWritten(write: () => Promise<unknown>): Promise<boolean> {
   try {
     await write();
@@ -16,7 +19,10 @@ export async function isWritten(write: () => Promise<unknown>): Promise<boolean>
   }
 }
 
-/** Whether the API may go on refusing it, whenever it is tried again: that is the object's trouble, and keeps no other waiting. */
+/**
+ * Returns whether the API server rejected a write in a way that retries may never fix. Such an error concerns
+ * one object, and must not block the others.
+ */
 export function isRefusal(error: unknown): boolean {
   return hasReason(error, 'Invalid', 'Forbidden', 'BadRequest');
 }

@@ -1,4 +1,4 @@
-/** Which listeners of a Gateway a route is served by, and for which hosts. Pure. */
+/** Determines which listeners of a Gateway a route attaches to, and for which hostnames. Pure functions. */
 import type { ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import { names } from '../../api/kinds/names.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
@@ -12,11 +12,11 @@ export interface Attachment {
   route: Route;
   parent: ParentReference;
   listeners: readonly { listener: JudgedListener; hosts: readonly string[] }[];
-  /** Why there is none. */
+  /** Why the route attaches to no listener. Set only if `listeners` is empty. */
   problem?: Problem;
 }
 
-/** One for each reference of the route to the Gateway. */
+/** Returns one attachment for each of the route's parentRefs that refers to this Gateway. */
 export function attachmentsOf(
   route: Route,
   {
@@ -48,18 +48,28 @@ export function attachmentsOf(
           (parent.sectionName === undefined || parent.sectionName === name) &&
           (parent.port === undefined || parent.port === port),
       );
-      if (named.length === 0) return none('NoMatchingParent', 'the Gateway has no such listener');
+      if (named.length === 0)
+        return none(
+          'NoMatchingParent',
+          'the Gateway has no listener that matches the sectionName and port of this parentRef',
+        );
       const open = named.filter(
         (listener) =>
           listener.kinds.includes(route.kind) && isAllowed(listener, namespace, { gateway, labels }),
       );
       if (open.length === 0)
-        return none('NotAllowedByListeners', `no listener takes a ${route.kind} of namespace ${namespace}`);
+        return none(
+          'NotAllowedByListeners',
+          `no listener of the Gateway allows a ${route.kind} from namespace ${namespace}; check the listeners' allowedRoutes`,
+        );
       const common = open
         .map((listener) => ({ listener, hosts: commonHosts(listener.hostname, hostnames) }))
         .filter(({ hosts }) => hosts.length > 0);
       return common.length === 0
-        ? none('NoMatchingListenerHostname', 'no listener is for any of its hostnames')
+        ? none(
+            'NoMatchingListenerHostname',
+            "no listener of the Gateway matches any of the route's hostnames",
+          )
         : { route, parent, listeners: common };
     });
 }

@@ -1,4 +1,4 @@
-/** Who gets what a rule has: its references to Services as shares of backends. Pure. */
+/** Resolves a route rule's backendRefs and request mirrors to weighted proxy backends. Pure functions. */
 import { isIPv6 } from 'node:net';
 import { mayName } from '../../api/kinds/gateways/granted.ts';
 import type { BackendReference } from '../../api/kinds/gateways/reference-shapes.ts';
@@ -13,13 +13,13 @@ type Mirror = NonNullable<HttpFilter['requestMirror']>;
 
 export interface FoundShare {
   share: Share;
-  /** `namespace/name:port`, and whether it has a server. */
+  /** The Service port as `namespace/name:port`. `isReady` is true if it has at least one endpoint. */
   service: string;
   isReady: boolean;
   problem?: Problem;
 }
 
-/** How what comes is to reach the tasks, where the Service says nothing of it. */
+/** The default backend protocol for each route kind, used if the Service port sets no appProtocol. */
 const usualProtocol: Readonly<Record<Route['kind'], 'http' | 'h2c' | 'tcp'>> = {
   HTTPRoute: 'http',
   GRPCRoute: 'h2c',
@@ -33,13 +33,16 @@ interface Gathered {
   retry?: Retry | undefined;
 }
 
-/** Adds the backend to `backends`. HAProxy tries again by backend, so a Service has one for each way to do that. */
+/**
+ * Resolves a backendRef and adds its backend to `backends`. HAProxy configures retries per backend, so a
+ * Service gets a separate backend for each retry policy.
+ */
 export function shareOf(
   route: Route,
   { group, kind, name, port, weight, ...reference }: BackendReference,
   { world, backends, retry }: Gathered,
 ): FoundShare {
-  // Programs that speak gRPC know 503 as UNAVAILABLE, and 500 as nothing in particular.
+  // gRPC clients map HTTP 503 to UNAVAILABLE, but have no specific status for 500.
   const missing = route.kind === 'GRPCRoute' ? unavailable : broken;
   const without = (reason: string, message: string): FoundShare => ({
     share: { backend: missing, weight },
@@ -51,10 +54,17 @@ export function shareOf(
   const namespace = reference.namespace ?? from.namespace;
   const key = `${namespace}/${name}`;
   if (group !== '' || kind !== 'Service')
-    return without('InvalidKind', `${kind}${group && `.${group}`} ${name}: only Services are served`);
+    return without(
+      'InvalidKind',
+      `backendRef ${kind}${group && `.${group}`} ${name} has an unsupported kind; only Services are supported`,
+    );
   if (!mayName(world.grants, from, { group, kind, namespace, name }))
-    return without('RefNotPermitted', `no ReferenceGrant in ${namespace} allows Service ${key}`);
-  if (port === undefined) return without('BackendNotFound', `Service ${key}: no port is named`);
+    return without(
+      'RefNotPermitted',
+      `no ReferenceGrant in namespace ${namespace} allows this route to reference Service ${key}`,
+    );
+  if (port === undefined)
+    return without('BackendNotFound', `the backendRef to Service ${key} must specify a port`);
   const wanted = { name: key, port: { number: port } };
   const found = backendOf(world.service(key), wanted, () => world.slices(key));
   if (found.port === undefined)
@@ -79,7 +89,7 @@ export function shareOf(
   return { share: { backend, weight }, service: `${key}:${port}`, isReady: servers.length > 0 };
 }
 
-/** Who gets copies of requests, by a filter RequestMirror. */
+/** Resolves a RequestMirror filter to the endpoints that receive the mirrored requests. */
 export function copiesFor(
   route: Route,
   { backendRef, percent, fraction }: Mirror,
@@ -93,7 +103,7 @@ export function copiesFor(
     return {
       problem: {
         reason: 'UnsupportedProtocol',
-        message: `Service ${backendRef.name}: copies are sent by HTTP/1.1`,
+        message: `cannot mirror requests to Service ${backendRef.name}: mirroring supports only plain HTTP/1.1 backends`,
       },
     };
   const { numerator, denominator } = fraction ?? { numerator: percent ?? 100, denominator: 100 };
@@ -107,5 +117,8 @@ export function copiesFor(
   };
 }
 
-/** Enough to share the copies of one proxy; more would be a long text. */
+/**
+ * The maximum number of mirror endpoints. This is enough to spread one proxy's mirrored requests, and keeps
+ * the map entry short.
+ */
 const maxCopied = 16;

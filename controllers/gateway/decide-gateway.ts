@@ -1,8 +1,9 @@
 /**
- * From a Gateway, and what names it, to what its proxies do, and to what is said about it and its routes: the same for the
- * controller, which writes that down, and for each proxy. Pure.
+ * Computes a Gateway's proxy routing tables, and the status of the Gateway and its routes. The controller,
+ * which writes the statuses, and every proxy run this same code. Pure functions.
  *
- * Invariant: everything in `routes` was checked or made here, and is safe in the proxies' files and on their socket.
+ * Invariant: every value in `routes` was validated or generated here, so it is safe to write to HAProxy's
+ * files and control socket.
  */
 
 import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
@@ -34,13 +35,13 @@ import { type GatewayWorld, type Route, routesIn } from './world.ts';
 export interface RouteVerdict {
   route: Route;
   parent: ParentReference;
-  /** Why it is not served at all. */
+  /** Why the whole route was rejected. */
   refusal?: Problem;
-  /** Rules that are not. */
+  /** The rules that were dropped, if the rest of the route is served. */
   partly?: Problem;
-  /** What rules say that are served without it. */
+  /** The unsupported settings that were ignored in rules that are still served. */
   passedOver?: Problem;
-  /** What it names and is not there, or may not be named. */
+  /** A reference to an object that does not exist or that the route may not reference. */
   unresolved?: Problem;
 }
 
@@ -78,18 +79,18 @@ export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDec
   };
 }
 
-/** A host of a listener, and what of routes is for it. */
+/** A virtual host on a listener, with the route matches that apply to it. */
 interface Site {
   listener: JudgedListener;
   host: string;
   candidates: Candidate[];
-  /** Of whole connections. */
+  /** For TLSRoutes and TCPRoutes, the backend or plan that receives the connections. */
   target?: string;
-  /** Of the route that has `target`. */
+  /** When the route that set `target` claimed this host. */
   claimedMs?: number;
 }
 
-/** A route's claim to a site. */
+/** A route's claim to a virtual host, with the time at which it was made. */
 interface SiteClaim {
   site: Site;
   attachment: Attachment;
@@ -98,7 +99,10 @@ interface SiteClaim {
 
 interface ReadRules {
   rules: (Rule | Problem)[];
-  /** By the index of the rule: the rule itself, what denies its requests, or nothing if it is dropped. */
+  /**
+   * What is served for each rule index: the rule itself, a replacement that denies its requests, or undefined
+   * if the rule is dropped.
+   */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
   passedOver: string[];
@@ -123,23 +127,29 @@ class Draft {
   readonly #listeners: readonly JudgedListener[];
   readonly #sites = new Map<string, Site>();
   readonly #rules = new Map<object, ReadRules>();
-  /** Attachment → the route of the other kind that claimed one of its hosts first. */
+  /**
+   * Maps an attachment to the route of the other kind (HTTPRoute or GRPCRoute) that claimed one of its hosts
+   * first.
+   */
   readonly #conflicts = new Map<Attachment, Route>();
-  /** By route. */
+  /** The backends that each route references, keyed by route object. */
   readonly #named = new Map<object, FoundShare[]>();
 
   constructor(listeners: readonly JudgedListener[], world: GatewayWorld) {
     this.#world = world;
     this.#listeners = listeners.filter(isServed);
     for (const listener of this.#listeners) {
-      // Also without a route: its host is nobody else's.
+      // Register the hostname even if no route attaches, so that other listeners do not get its requests.
       this.#siteOf(listener, listener.hostname);
       this.#addPort(listener);
       this.#addCertificates(listener);
     }
   }
 
-  /** An HTTPRoute and a GRPCRoute cannot share a host: the one that claimed it later is refused. */
+  /**
+   * Records conflicts between route kinds. An HTTPRoute and a GRPCRoute cannot share a host, so the later
+   * claim is rejected.
+   */
   findKindConflicts(attachments: readonly Attachment[]): void {
     if (!attachments.some(({ route }) => route.kind === 'GRPCRoute')) return;
     const claims = attachments
@@ -181,7 +191,8 @@ class Draft {
   finish(): void {
     for (const [name, { listener, host, candidates, target }] of this.#sites) {
       const { port, protocol, isPassedOn } = listener;
-      // Of a route alone, which was refused or has no rules: others go on serving the host.
+      // Skip a host that came only from a rejected or empty route, so that less specific routes keep serving
+      // it.
       if (host !== listener.hostname && candidates.length === 0 && target === undefined) continue;
       if (protocol === 'TCP') {
         this.routes.exact.set(`${port}/`, target ?? refused);
@@ -191,7 +202,7 @@ class Draft {
       if (host.startsWith('*')) this.routes.hosts.set(`${port}/*`, name);
       addPlaces(name, candidates, this.routes);
       if (this.routes.ports.get(port) !== 'tls') continue;
-      // Where a connection goes first: there its certificate is, or the task that has one.
+      // Select the first hop by SNI: a frontend that terminates TLS or, for passthrough, the backend itself.
       if (protocol === 'HTTPS') this.routes.exact.set(name, `https-${port}`);
       else if (isPassedOn) this.routes.exact.set(name, target ?? refused);
       else {
@@ -208,7 +219,9 @@ class Draft {
     return site;
   }
 
-  /** Those hosts for which no listener of the same port says more. */
+  /**
+   * Returns the attachment's claims, except for hosts that a more specific listener on the same port covers.
+   */
   #claimsOf(attachment: Attachment): SiteClaim[] {
     const { listeners, parent } = attachment;
     const { object } = attachment.route;
@@ -241,8 +254,8 @@ class Draft {
   }
 
   /**
-   * A client says no more than the host: it is shown a certificate of the listener that says most about it, and of several the first that
-   * has the host.
+   * Assigns the listener's certificates to hosts. TLS clients identify only the host (SNI), so each host gets
+   * a certificate of the most specific listener: the first one that covers the host.
    */
   #addCertificates({ certificates, hostname }: JudgedListener): void {
     const taken = new Set([...this.routes.certificates.values()].flatMap(({ hosts }) => hosts));
@@ -273,7 +286,7 @@ class Draft {
     const reason = 'UnsupportedValue';
     const other = this.#conflicts.get(attachment);
     if (other) {
-      const message = `${other.kind} ${keyOf(other.object)} claimed its hosts first`;
+      const message = `${other.kind} ${keyOf(other.object)} claimed one of this route's hostnames first; an HTTPRoute and a GRPCRoute cannot share a hostname`;
       return { ...about, refusal: { reason: 'HostnameConflict', message } };
     }
     for (const { site, claimedMs } of this.#claimsOf(attachment)) {
@@ -293,7 +306,7 @@ class Draft {
     };
   }
 
-  /** Once for all its parents. */
+  /** Parses a route's rules. The result is cached, so a route with several parentRefs is parsed once. */
   #read(route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>): ReadRules {
     const known = this.#rules.get(route.object);
     if (known) return known;
@@ -334,7 +347,7 @@ class Draft {
     return found;
   }
 
-  /** The route with the older claim has the port, or the host. */
+  /** Adds a TLSRoute or TCPRoute. If several routes want the same port or host, the oldest claim wins. */
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,
     attachment: Attachment,
@@ -363,5 +376,5 @@ function hasRules(route: Route): route is Extract<Route, { kind: 'HTTPRoute' | '
   return route.kind === 'HTTPRoute' || route.kind === 'GRPCRoute';
 }
 
-/** Who calls learns that nobody is there. */
+/** The backend for a gRPC rule without usable backends. Callers get UNAVAILABLE. */
 const nobody: Share = { backend: unavailable, weight: 1 };

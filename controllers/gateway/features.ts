@@ -1,4 +1,4 @@
-/** What our Gateways can do, by the names that the conformance tests of the Gateway API have for it; in their alphabet. */
+/** The Gateway API features that Gantry supports, named as in the conformance tests, in ASCII order. */
 export const supportedFeatures = [
   'GRPCRoute',
   'GRPCRouteNamedRouteRule',

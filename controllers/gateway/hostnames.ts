@@ -1,12 +1,18 @@
-/** Names of hosts as listeners and routes give them: `a.example`, `*.example` for all that end so, and `` for all. Pure. */
+/**
+ * Matches the hostnames of listeners and routes: `a.example` (exact), `*.example` (any subdomain) and the
+ * empty string (any host). Pure functions.
+ */
 
-/** Whether every name that `host` stands for is one that `pattern` stands for. */
+/** Returns whether `pattern` matches every name that `host` matches. */
 export function covers(pattern: string, host: string): boolean {
   if (pattern === '' || pattern === host) return true;
   return pattern.startsWith('*.') && host !== '' && host.replace(/^\*/, '').endsWith(pattern.slice(1));
 }
 
-/** The names that both the listener and the route are for; none: they have nothing in common. */
+/**
+ * Returns the intersection of a listener's hostname and a route's hostnames. It is empty if they do not
+ * overlap.
+ */
 export function commonHosts(listener: string, route: readonly string[] = []): string[] {
   const wanted = route.length > 0 ? route : [''];
   return [
@@ -20,7 +26,10 @@ export function overlap(left: string, right: string): boolean {
   return covers(left, right) || covers(right, left);
 }
 
-/** Of the patterns that cover the host, the one that says most: a name before all that end so, and more of a name before less. */
+/**
+ * Returns the candidate with the most specific pattern that covers the host. An exact name beats a wildcard,
+ * and a longer wildcard beats a shorter one.
+ */
 export function closest<T>(
   candidates: readonly T[],
   patternOf: (candidate: T) => string,

@@ -1,4 +1,6 @@
-/** What is right and wrong with the listeners of a Gateway, each by itself and beside the others. Pure. */
+/**
+ * Validates the listeners of a Gateway, both individually and for conflicts with each other. Pure functions.
+ */
 import type { X509Certificate } from 'node:crypto';
 import { mayName } from '../../api/kinds/gateways/granted.ts';
 import { names } from '../../api/kinds/names.ts';
@@ -13,7 +15,7 @@ type Listener = Gateway['spec']['listeners'][number];
 export type Protocol = 'HTTP' | 'HTTPS' | 'TLS' | 'TCP';
 
 export interface ServedCertificate {
-  /** `namespace/name` of its Secret. */
+  /** The `namespace/name` of the certificate's Secret. */
   key: string;
   pem: string;
   certificate: X509Certificate;
@@ -23,20 +25,23 @@ export interface ServedCertificate {
 export interface JudgedListener {
   name: string;
   port: number;
-  /** `` is for all. */
+  /** The listener's hostname. The empty string matches all hosts. */
   hostname: string;
-  /** Undefined: one that is not served. */
+  /** Undefined if the listener's protocol is not supported. */
   protocol: Protocol | undefined;
-  /** TLS connections are passed on as they come. */
+  /** Whether the TLS mode is Passthrough, so that connections are forwarded without being decrypted. */
   isPassedOn: boolean;
   allowed: Listener['allowedRoutes'];
-  /** Kinds of routes that it takes. */
+  /** The route kinds that may attach to this listener. */
   kinds: readonly Route['kind'][];
   certificates: readonly ServedCertificate[];
-  /** What keeps it from being served. */
+  /**
+   * A conflict with another listener. Either this or `refusal` (an unsupported setting) prevents the listener
+   * from being served.
+   */
   conflict: Problem | undefined;
   refusal: Problem | undefined;
-  /** What of that which it names is not there, or may not be named. */
+  /** A route kind or certificate reference that is invalid, missing or not permitted. */
   unresolved: Problem | undefined;
   hasOverlap: boolean;
 }
@@ -106,10 +111,13 @@ function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): 
       protocol === undefined
         ? {
             reason: 'UnsupportedProtocol',
-            message: `${listener.protocol} is not served: HTTP, HTTPS, TLS and TCP are`,
+            message: `protocol ${listener.protocol} is not supported; use HTTP, HTTPS, TLS or TCP`,
           }
         : port === proxyPorts.metrics
-          ? { reason: 'PortUnavailable', message: `port ${port} is for the metrics of the Gateway` }
+          ? {
+              reason: 'PortUnavailable',
+              message: `port ${port} is reserved for the Gateway's metrics; use another port`,
+            }
           : needsCertificate && requiresClientCertificates(gateway, port)
             ? {
                 reason: 'UnsupportedValue',
@@ -120,7 +128,7 @@ function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): 
       odd && protocol
         ? {
             reason: 'InvalidRouteKinds',
-            message: `${odd.kind}.${odd.group} does not go with the protocol ${protocol}`,
+            message: `route kind ${odd.kind}.${odd.group} is not supported on a ${protocol} listener`,
           }
         : found.problem,
   };
@@ -130,7 +138,10 @@ interface FrontendTls {
   validation?: { mode?: string };
 }
 
-/** The schema keeps `spec.tls` without checking it, so any part may be missing or of another type. */
+/**
+ * Returns whether the Gateway requires client certificates on this port. The schema does not validate
+ * `spec.tls`, so any field may be missing or have the wrong type.
+ */
 function requiresClientCertificates({ spec }: Gateway, port: number): boolean {
   const { frontend } = (spec.tls ?? {}) as {
     frontend?: { default?: FrontendTls; perPort?: ({ port?: number; tls?: FrontendTls } | null)[] };
@@ -140,7 +151,10 @@ function requiresClientCertificates({ spec }: Gateway, port: number): boolean {
   return Boolean(validation) && validation?.mode !== 'AllowInsecureFallback';
 }
 
-/** Whoever connects must find one listener, and no more. */
+/**
+ * Returns a conflict with another listener on the same port. Every connection must match exactly one
+ * listener.
+ */
 function conflictWith(listener: JudgedListener, others: readonly JudgedListener[]): Problem | undefined {
   const familyOf = ({ protocol }: JudgedListener): string =>
     protocol === 'HTTPS' ? 'TLS' : String(protocol);
@@ -148,13 +162,13 @@ function conflictWith(listener: JudgedListener, others: readonly JudgedListener[
   if (odd)
     return {
       reason: 'ProtocolConflict',
-      message: `port ${listener.port} cannot be for ${listener.protocol} here and ${odd.protocol} in the listener ${odd.name}`,
+      message: `port ${listener.port} cannot serve both ${listener.protocol} (this listener) and ${odd.protocol} (listener ${odd.name})`,
     };
   const same = others.find((other) => other.protocol === 'TCP' || other.hostname === listener.hostname);
   return (
     same && {
       reason: 'HostnameConflict',
-      message: `the listener ${same.name} is for the same port and hosts`,
+      message: `listener ${same.name} uses the same port and hostname`,
     }
   );
 }
@@ -175,13 +189,13 @@ function certificatesOf(
     const to = { group, kind, name, namespace: reference.namespace ?? namespace };
     const key = `${to.namespace}/${name}`;
     if (group !== '' || kind !== 'Secret') {
-      invalid(`${kind} ${name}: certificates are in Secrets`);
+      invalid(`certificateRef ${kind} ${name} has an unsupported kind; only Secrets are supported`);
       continue;
     }
     if (!mayName(grants, { kind: names.Gateway.kind, namespace }, to)) {
       problem ??= {
         reason: 'RefNotPermitted',
-        message: `no ReferenceGrant in ${to.namespace} allows Secret ${key}`,
+        message: `no ReferenceGrant in namespace ${to.namespace} allows this Gateway to reference Secret ${key}`,
       };
       continue;
     }
@@ -190,14 +204,15 @@ function certificatesOf(
     if ('problem' in read) invalid(`Secret ${key} ${read.problem}`);
     else certificates.push({ key, ...read, hosts: hostsOf(read.certificate, hostname) });
   }
-  // One that is for none of its hosts is shown all the same: clients then say what is wrong with it.
+  // If no certificate covers the listener's hostname, serve the first one anyway, so that clients report the
+  // mismatch.
   if (hostname && !certificates.some(({ hosts }) => hosts.includes(hostname)))
     certificates[0]?.hosts.push(hostname);
-  if (!tls?.certificateRefs?.length) invalid('tls.certificateRefs names no Secret');
+  if (!tls?.certificateRefs?.length) invalid('tls.certificateRefs must reference at least one Secret');
   return { certificates, ...(problem ? { problem } : {}) };
 }
 
-/** Those of the listener's hosts that the certificate is good for. */
+/** Returns the listener's hosts that the certificate is valid for. */
 function hostsOf(certificate: X509Certificate, hostname = ''): string[] {
   const names = namesOf(certificate).map((name) => name.toLowerCase());
   const isForAll = hostname !== '' && certificate.checkHost(hostname.replace(/^\*/, 'any')) !== undefined;

@@ -1,8 +1,9 @@
 /**
- * Rules of several routes as places in the proxies' maps, by the precedence that the Gateway API has for them: the whole path, then
- * the longest beginning, a method, more headers, more parameters, the older claim to the host, the route's name, and the first rule. Pure.
+ * Merges the rules of several routes into entries of the proxies' path maps, in Gateway API precedence: exact
+ * path, longest prefix, method match, most header matches, most query parameter matches, oldest claim to the
+ * host, route name, and rule order. Pure functions.
  *
- * A place leads to the first rule that may fit; one with conditions leads to the next.
+ * Each entry points to the first rule that may match. A rule with conditions falls through to the next rule.
  */
 import { byAge } from '../by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
@@ -15,10 +16,10 @@ export interface Candidate {
   route: Route;
   rule: Rule;
   match: Match;
-  /** Where it stands in its route. */
+  /** The indexes of the rule and the match within the route. */
   at: readonly [rule: number, match: number];
   entrance: Entrance;
-  /** Since when the route has asked for the host. */
+  /** When the route first claimed the host. */
   claimedMs: number;
 }
 
@@ -29,13 +30,13 @@ export interface Places {
   plans: Map<string, Plan>;
 }
 
-/** A plan, or a backend and the rule that leads there. */
+/** The target of a map entry: either a plan, or a backend with the name of the rule that routes to it. */
 interface Target {
   name: string;
   rule?: string;
 }
 
-/** `site`: what the maps know the host by. */
+/** Adds the map entries for one virtual host. `site` is the host's key prefix in the maps. */
 export function addPlaces(site: string, candidates: readonly Candidate[], places: Places): void {
   const [whole, beginnings] = [new Map<string, Candidate[]>(), new Map<string, Candidate[]>()];
   for (const candidate of candidates) {
@@ -64,7 +65,10 @@ export function addPlaces(site: string, candidates: readonly Candidate[], places
   }
 }
 
-/** The first that is for every request ends it. */
+/**
+ * Links the candidates in order of precedence. The chain ends at the first candidate without conditions,
+ * which matches every request.
+ */
 function chain(
   site: string,
   group: readonly Candidate[],
@@ -92,7 +96,10 @@ function byPrecedence(left: Candidate, right: Candidate): number {
   return left.at[0] - right.at[0] || left.at[1] - right.at[1];
 }
 
-/** The name of the backend alone, where nothing else is said. */
+/**
+ * Returns the backend itself if the rule only forwards to one backend. Otherwise creates a plan and returns
+ * that.
+ */
 function targetOf(
   site: string,
   { route, rule, match, at, entrance }: Candidate,

@@ -1,6 +1,6 @@
 /**
- * What runs for a Gateway: a job of its own with HAProxy, and a Service by which it has an address. The job is made once and then left
- * as people want it. Pure.
+ * Builds the objects that run a Gateway: an HAProxy job, and a LoadBalancer Service that provides its
+ * address. The job is created once and never updated, so operators can customize it. Pure functions.
  */
 import { createHash } from 'node:crypto';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -15,12 +15,15 @@ const { namespace } = ingressProxy;
 
 const prefix = 'gateway-';
 
-/** Whether it belongs to the job of a Gateway. */
+/** Returns whether the task is a Gateway's proxy. */
 export function isProxy({ metadata }: Task): boolean {
   return metadata.namespace === namespace && metadata.labels?.[jobNameLabel]?.startsWith(prefix) === true;
 }
 
-/** Also of what is left of a Gateway that is gone. */
+/**
+ * Returns the name, namespace and label of a Gateway's job and Service. Needs only the Gateway's key, so it
+ * also works after the Gateway is deleted.
+ */
 export function identityOf(gateway: string): { name: string; namespace: string; label: string } {
   const label = createHash('sha256').update(gateway).digest('hex').slice(0, 10);
   const readable = gateway
@@ -40,7 +43,7 @@ function metadataOf(gateway: Gateway) {
   };
 }
 
-/** `queue`: that of the Gateway's namespace, if it has one. */
+/** Returns the Gateway's proxy job. `queue` is the queue of the Gateway's namespace, if it has one. */
 export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
   return {
     metadata: metadataOf(gateway),
@@ -52,14 +55,14 @@ export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
         ports: { metrics: proxyPorts.metrics },
         words: ['--gateway', keyOf(gateway)],
         hostNetwork: false,
-        // Until the address has gone to another node.
+        // Keep serving until the load balancer address has moved to another node.
         lingerSeconds: 5,
       }),
     },
   } as unknown as Draft<Job>;
 }
 
-/** `ports`: of its listeners, at least one. */
+/** Returns the Gateway's LoadBalancer Service. `ports` holds the listener ports, and must not be empty. */
 export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Service> {
   const metadata = metadataOf(gateway);
   const address = wantedAddress(gateway);
@@ -68,7 +71,7 @@ export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Se
     spec: {
       type: 'LoadBalancer',
       ipFamilyPolicy: 'PreferDualStack',
-      // Tasks see who asks.
+      // Preserves the client's source address.
       externalTrafficPolicy: 'Local',
       selector: { [jobNameLabel]: metadata.name },
       ...(address ? { loadBalancerIP: address } : {}),

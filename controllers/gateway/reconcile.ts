@@ -1,6 +1,7 @@
 /**
- * The gateway controller: gives each Gateway of our classes its proxies and an address, and writes into its status, and into those of
- * its routes, what is served. What that is in detail, each proxy finds out by itself (../ingress/proxy).
+ * The gateway controller creates the proxies and the address of each Gateway in Gantry's GatewayClasses, and
+ * updates the status of the Gateways and their routes. Each proxy computes its own routing configuration (see
+ * ../ingress/proxy).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { gatewayController as controllerName } from '../../api/kinds/gateways/gateway-names.ts';
@@ -44,7 +45,9 @@ import { type GatewayWorld, type Route, routesIn, servedGateways } from './world
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock'>;
 
-/** A route may have several Gateways, so all are looked at together. */
+/**
+ * The only reconcile key. A route can attach to several Gateways, so all Gateways are reconciled together.
+ */
 const together = ['all'];
 const isOurs = ({ metadata }: KubeObject): boolean =>
   metadata.namespace === ingressProxy.namespace && metadata.labels?.[gatewayLabel] !== undefined;
@@ -87,7 +90,10 @@ export const gatewayController = () =>
 const lacksResources = ({ status }: Gateway): boolean =>
   status.conditions?.some(({ reason }) => reason === 'NoResources') === true;
 
-/** For refusals whose end no watch reports, such as those of a webhook. */
+/**
+ * How long to wait before retrying a rejected write. No watch event signals when, for example, a webhook
+ * stops rejecting it.
+ */
 const refusedAgainMs = 60_000;
 
 async function reconcileAll(context: Context): Promise<Result | undefined> {
@@ -143,7 +149,10 @@ function worldOf({ cache }: Context): GatewayWorld {
   };
 }
 
-/** Writes what is new in it; whoever refuses that keeps no other waiting. */
+/**
+ * Patches the object's status if it changed. A rejected write is ignored, so that it does not block other
+ * objects.
+ */
 async function say<T extends KubeObject & { status: object }>(
   resource: Resource<T>,
   object: T,
@@ -162,7 +171,10 @@ function unlessRefused(error: unknown): void {
   if (!isRefusal(error)) throw error;
 }
 
-/** Apart from the status: as with custom kinds, a write of that leaves annotations as they are. */
+/**
+ * Updates the Gateway's summary annotations. This is a separate write because, as with custom resources, a
+ * status update does not change annotations.
+ */
 async function summarize({ gateway, summary }: GatewayDecision, { client }: Context): Promise<void> {
   const annotations = changedAnnotations(gateway, summary);
   if (Object.keys(annotations).length === 0) return;
@@ -182,7 +194,10 @@ async function remove(
   if (!metadata.deletionTimestamp) await ignoringChanges(() => client.delete(resource, { namespace, name }));
 }
 
-/** Entries of other controllers stay as they are; ours for parents that a route has no more go. */
+/**
+ * Updates `status.parents` of every route. Entries of other controllers are preserved, and Gantry's entries
+ * for removed parentRefs are dropped.
+ */
 async function tellRoutes(
   world: GatewayWorld,
   verdicts: readonly RouteVerdict[],
@@ -202,7 +217,8 @@ async function tellRoutes(
       const at = before ? parents.indexOf(before) : parents.length;
       return { at, entry: parentStatus(verdict, before, nowMs) };
     });
-    // Each in its place: two controllers with an order of their own would write in turns without end.
+    // Preserve the existing order. Two controllers that each imposed their own order would overwrite each
+    // other forever.
     const all = [...others.map((entry) => ({ at: parents.indexOf(entry), entry })), ...ours]
       .sort((left, right) => left.at - right.at)
       .map(({ entry }) => entry);
@@ -237,7 +253,8 @@ async function keepProxies(decision: GatewayDecision, { cache, client }: Context
     const body = { spec: { ports: list, ipFamilyPolicy, loadBalancerIP } };
     await ignoringChanges(() => client.patch(Service, place, { type: 'merge', body }));
   }
-  // There are only so many addresses, and so no more proxies than that, whoever may make Gateways.
+  // Create the proxy job only once the Service has an address. Addresses are finite, which limits how many
+  // proxies users can start by creating Gateways.
   if (addressesOf(service).length === 0 || cache(Job).get(`${namespace}/${name}`)) return;
   await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(unlessThere);
   const queue = cache(Namespace).get(gateway.metadata.namespace ?? '')?.metadata.labels?.[queueLabel];
@@ -265,11 +282,14 @@ function reachOf(decision: GatewayDecision, { cache }: Context): Reach {
     return {
       addresses,
       problem: wish
-        ? { reason: 'AddressNotUsable', message: `${wish} is not free, or not one for load balancers` }
+        ? {
+            reason: 'AddressNotUsable',
+            message: `address ${wish} is already in use, or is outside the load balancer address ranges`,
+          }
         : {
             reason: 'AddressNotAssigned',
             message:
-              'it waits for one of the addresses for load balancers (gantry server --load-balancer-addresses)',
+              'waiting for a free load balancer address (configured with gantry server --load-balancer-addresses)',
           },
     };
   }
@@ -280,12 +300,15 @@ function reachOf(decision: GatewayDecision, { cache }: Context): Reach {
   const { phase, conditions = [] } = cache(Job).get(`${namespace}/${name}`)?.status ?? {};
   if (phase === 'Queued') {
     const why = conditions.find(({ type }) => type === 'Admitted')?.message ?? '';
-    const message = `its proxies wait in the queue of its namespace. ${why}`.trim();
+    const message = `the Gateway's proxies are waiting for admission in the namespace's queue. ${why}`.trim();
     return { addresses, problem: { reason: 'NoResources', message } };
   }
   const why = tasks.flatMap(({ status }) => whyNotRunning(status) ?? [])[0];
   return {
     addresses,
-    problem: { reason: 'Pending', message: `its proxies do not run yet${why ? `: ${why}` : ''}` },
+    problem: {
+      reason: 'Pending',
+      message: `the Gateway's proxies are not running yet${why ? `: ${why}` : ''}`,
+    },
   };
 }

@@ -1,15 +1,15 @@
 /**
- * `retry` of an HTTPRoute's rule as HAProxy can do it, and what of a rule is passed over. The API keeps these fields as they were
- * written, so nothing is taken for granted. Pure.
+ * Translates the `retry` field of an HTTPRoute rule into what HAProxy supports, and lists the settings that
+ * are ignored. The API server does not validate these fields, so every value is checked here. Pure functions.
  */
 
 import { sumDurationMs } from '../../lib/duration.ts';
 import type { Retry } from '../ingress/routes.ts';
 
-/** HAProxy tries again after no others. */
+/** The only status codes that HAProxy can retry on. */
 const knownCodes: readonly number[] = [401, 403, 404, 408, 425, 500, 501, 502, 503, 504];
 const usualAttempts = 3;
-/** They follow each other at once, on a Service that is in trouble already. */
+/** Retries have no backoff and hit a Service that is already failing, so their number is capped. */
 const maxAttempts = 10;
 
 interface Written {
@@ -18,11 +18,12 @@ interface Written {
   timeouts?: { request?: string; backendRequest?: string };
 }
 
-/** `passedOver`: each goes on a sentence that begins with the rule. */
+/**
+ * Returns the rule's retry policy. Each entry of `passedOver` describes an ignored setting, and is worded to
+ * follow "rule N".
+ */
 export function retryOf(rule: Written): { retry?: Retry; passedOver: string[] } {
-  const passedOver = rule.sessionPersistence
-    ? ['keeps no sessions: sessionPersistence is not supported']
-    : [];
+  const passedOver = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];
   if (!rule.retry) return { passedOver };
   const {
     attempts: wish = usualAttempts,
@@ -32,30 +33,33 @@ export function retryOf(rule: Written): { retry?: Retry; passedOver: string[] } 
   } = rule.retry as Record<string, unknown>;
   const isCount = typeof wish === 'number' && Number.isInteger(wish) && wish >= 0;
   const attempts = isCount ? Math.min(wish, maxAttempts) : usualAttempts;
-  if (attempts !== wish) passedOver.push(`tries again ${attempts} times, not ${shown(wish)}`);
+  if (attempts !== wish) passedOver.push(`retries ${attempts} times instead of the requested ${shown(wish)}`);
   const asked: unknown[] = [written].flat();
   const codes = knownCodes.filter((code) => asked.includes(code));
   const others = asked.filter((each) => !codes.some((code) => code === each));
   if (others.length > 0)
-    passedOver.push(`does not try again after ${shown(others)}, only after ${knownCodes.join(', ')}`);
+    passedOver.push(
+      `cannot retry on status ${shown(others)}; the supported codes are ${knownCodes.join(', ')}`,
+    );
   if (backoff !== undefined && !(typeof backoff === 'string' && /^(0+(ms|h|m|s))+$/.test(backoff)))
-    passedOver.push(`tries again at once, without a backoff of ${shown(backoff)}`);
+    passedOver.push(`retries immediately, because retry.backoff (${shown(backoff)}) is not supported`);
   if (Object.keys(unknown).length > 0)
     passedOver.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
   const { request = '0s', backendRequest = '0s' } = rule.timeouts ?? {};
   const [allMs, eachMs] = [sumDurationMs(request), sumDurationMs(backendRequest)];
-  // HAProxy has no limit for all attempts together.
+  // HAProxy has no timeout across all attempts, so retry after a timeout only if all attempts fit in
+  // timeouts.request.
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
     passedOver.push(
-      'does not try again after timeouts.backendRequest: all attempts would not fit in timeouts.request',
+      'does not retry when timeouts.backendRequest expires, because the attempts together could exceed timeouts.request',
     );
   return { retry: { attempts, codes, afterSilence }, passedOver };
 }
 
-/** What the name of a backend ends with that tries again in this way. */
+/** Returns the backend name suffix that identifies this retry policy. */
 export const retryName = ({ attempts, codes, afterSilence }: Retry): string =>
   ['retry', attempts, ...codes, ...(afterSilence ? ['silence'] : [])].join('-');
 
-/** Conditions have no room for all that may be written. */
+/** Formats a user-supplied value, truncated because condition messages have a size limit. */
 const shown = (value: unknown): string => JSON.stringify(value).slice(0, 100);

@@ -1,4 +1,7 @@
-/** Rules of HTTPRoutes and GRPCRoutes in one form: which requests, and what is done with them. Pure. */
+/**
+ * Converts HTTPRoute and GRPCRoute rules into a common form: which requests match, and how they are handled.
+ * Pure functions.
+ */
 import type { HeaderModifier, HttpFilter, PathModifier } from '../../api/kinds/gateways/route-filters.ts';
 import type { GRPCRoute, HTTPRoute } from '../../api/kinds/resources.ts';
 import { sumDurationMs } from '../../lib/duration.ts';
@@ -23,17 +26,17 @@ export interface Match {
   when: NonNullable<Plan['when']>;
 }
 
-/** Where requests come in: redirects without a port or scheme stay there. */
+/** The listener that a request arrived on. A redirect without a port or scheme uses the listener's. */
 export interface Entrance {
   port: number;
   isTls: boolean;
 }
 
 export interface Rule {
-  /** If its route gives it one. */
+  /** The rule's name, if the route specifies one. */
   name?: string | undefined;
   matches: readonly Match[];
-  /** For requests that `match` fits. */
+  /** Returns the plan for handling requests that satisfy `match`. */
   plan: (match: Match, entrance: Entrance) => Plan;
 }
 
@@ -42,10 +45,13 @@ type GrpcRule = NonNullable<GRPCRoute['spec']['rules']>[number];
 type AnyRule = HttpRule | GrpcRule;
 type Filters = readonly Partial<HttpFilter>[];
 
-/** What is not known here, and must not be passed over. */
+/** Thrown for a rule setting that Gantry does not support and cannot safely ignore. */
 class Unsupported extends Error {}
 
-/** `shares`: of the rule's backendRefs; `copies`: of its mirrors. */
+/**
+ * Converts a rule, or returns why it is unsupported. `shares` holds the rule's resolved backendRefs, and
+ * `copies` its resolved mirrors.
+ */
 export function ruleOf(
   route: Route,
   rule: AnyRule,
@@ -61,7 +67,9 @@ export function ruleOf(
     };
     for (const match of matches)
       if (planText(found.plan(match, { port: 65535, isTls: true })).length > maxPlanLength)
-        throw new Unsupported('says more than the proxies take, which is 8,000 characters');
+        throw new Unsupported(
+          "is too large: its matches, filters and backends exceed the proxy's limit of 8,000 characters",
+        );
     return found;
   } catch (error) {
     if (error instanceof Unsupported) return { reason: 'UnsupportedValue', message: error.message };
@@ -70,8 +78,9 @@ export function ruleOf(
 }
 
 /**
- * What takes the place of a rule with an unsupported filter that may control access. As the Gateway API requires, its requests get
- * an error instead of falling through to another rule. A match that is unsupported too is widened. Undefined for other rules.
+ * Returns a rule that denies requests, to replace a rule with an unsupported filter that may control access.
+ * As the Gateway API requires, the requests get an error instead of falling through to another rule. If a
+ * match is also unsupported, it is widened. Returns undefined for rules without such a filter.
  */
 export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
   const filters = [rule, ...(rule.backendRefs ?? [])].flatMap((each) => (each.filters ?? []) as Filters);
@@ -100,7 +109,10 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
-/** The matches, or if they are unsupported, all requests below the last literal segment of `pattern`. */
+/**
+ * Returns the matches from `read`. If they are unsupported, returns a prefix match on the leading literal
+ * segments of `pattern`.
+ */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {
     return read();
@@ -111,11 +123,12 @@ function orWider(pattern: string, read: () => Match[]): Match[] {
   }
 }
 
-/** A line of a map, and of what a running proxy is told, ends somewhere. */
+/** HAProxy limits the length of a line, both in map files and on its control socket. */
 const maxPlanLength = 8_000;
 
 function httpMatch({ path, headers, queryParams, method }: HttpRule['matches'][number]): Match {
-  if (path.type === 'RegularExpression') throw new Unsupported('matches paths by a regular expression');
+  if (path.type === 'RegularExpression')
+    throw new Unsupported('matches paths by regular expression, which is not supported');
   return {
     path: pathOf(path.value),
     isExact: path.type === 'Exact',
@@ -127,8 +140,10 @@ function grpcMatches({ matches = [] }: GrpcRule): Match[] {
   if (matches.length === 0) return [{ path: '/', isExact: false, when: {} }];
   return matches.map(({ method: wanted, headers }) => {
     const { type, service = '', method = '' } = wanted ?? {};
-    if (type === 'RegularExpression') throw new Unsupported('matches methods by a regular expression');
-    if (method && !service) throw new Unsupported('names a method without its service');
+    if (type === 'RegularExpression')
+      throw new Unsupported('matches gRPC methods by regular expression, which is not supported');
+    if (method && !service)
+      throw new Unsupported('matches a gRPC method without a service, which is not supported');
     const path = pathOf(service ? `/${service}/${method}` : '/');
     return { path, isExact: method !== '', when: headersOf(headers) };
   });
@@ -136,11 +151,12 @@ function grpcMatches({ matches = [] }: GrpcRule): Match[] {
 
 type Matcher = { type: string; name: string; value: string };
 
-/** Of several with one name, the first counts. */
+/** Returns the matchers as name-value pairs. If a name is repeated, the first matcher wins. */
 function pairsOf(matchers: readonly Matcher[] = [], nameOf: (name: string) => string): Header[] {
   const pairs = new Map<string, string>();
   for (const { type, name, value } of matchers) {
-    if (type === 'RegularExpression') throw new Unsupported(`matches ${name} by a regular expression`);
+    if (type === 'RegularExpression')
+      throw new Unsupported(`matches ${name} by regular expression, which is not supported`);
     if (!pairs.has(nameOf(name))) pairs.set(nameOf(name), value);
   }
   return [...pairs];
@@ -159,7 +175,9 @@ function queryOf(matchers?: readonly Matcher[]): { query?: Header[] } {
 function pathOf(written: string): string {
   const path = canonicalPath(written);
   if (path === undefined)
-    throw new Unsupported(`names the path ${JSON.stringify(written)}, which no request has`);
+    throw new Unsupported(
+      `has the path ${JSON.stringify(written)}, which can never match because request paths are normalized`,
+    );
   return path;
 }
 
@@ -176,7 +194,7 @@ function planOf(rule: AnyRule, place: Place): Plan {
   const { match, shares, copies } = place;
   const filters = (rule.filters ?? []) as Filters;
   const timeouts = 'timeouts' in rule ? Object.values(rule.timeouts ?? {}) : [];
-  // 0s is for ever.
+  // A timeout of 0s means no timeout, which is approximated as one day.
   const limits = timeouts.flatMap((written) => (written ? sumDurationMs(written) || dayMs : []));
   return {
     ...(Object.keys(match.when).length > 0 ? { when: match.when } : {}),
@@ -188,7 +206,10 @@ function planOf(rule: AnyRule, place: Place): Plan {
     ),
     shares: shares.map((share, index) => {
       const { sharing, ...done } = doneBy((rule.backendRefs?.[index]?.filters ?? []) as Filters, place);
-      if (sharing) throw new Unsupported('has the filter CORS for one backend alone');
+      if (sharing)
+        throw new Unsupported(
+          'has a CORS filter on a backendRef, which is not supported; move the filter to the rule',
+        );
       return { ...share, ...done };
     }),
   };
@@ -196,7 +217,7 @@ function planOf(rule: AnyRule, place: Place): Plan {
 
 type Done = Changes & Pick<Plan, 'redirect' | 'sharing'>;
 
-/** All filters of a list together. */
+/** Returns the combined effect of a list of filters. */
 function doneBy(filters: Filters, place: Place): Done {
   return Object.assign({}, ...filters.map((filter) => doneByOne(filter, place)));
 }
@@ -210,7 +231,7 @@ function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Don
     return { ...(host ? { host } : {}), ...(path ? { path: newPath(path, match) } : {}) };
   }
   if (cors) return { sharing: sharingOf(cors) };
-  if (!requestRedirect) throw new Unsupported(`has the filter ${type}`);
+  if (!requestRedirect) throw new Unsupported(`has a filter of type ${type}, which is not supported`);
   const {
     scheme = entrance.isTls ? 'https' : 'http',
     hostname: host,
@@ -233,7 +254,10 @@ function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Don
 function sharingOf(cors: NonNullable<HttpFilter['cors']>): Sharing {
   const { allowOrigins = [], allowMethods = [], allowHeaders = [], exposeHeaders = [] } = cors;
   const odd = [...allowMethods, ...allowHeaders, ...exposeHeaders].find((name) => !token.test(name));
-  if (odd !== undefined) throw new Unsupported(`shares ${JSON.stringify(odd)}, which is no name`);
+  if (odd !== undefined)
+    throw new Unsupported(
+      `has ${JSON.stringify(odd)} in its CORS filter, which is not a valid header or method name`,
+    );
   return {
     origins: allowOrigins,
     methods: allowMethods,
@@ -250,7 +274,7 @@ function newPath({ replaceFullPath, replacePrefixMatch }: PathModifier, match: M
   return { path, instead: match.path.replace(/\/$/, '') };
 }
 
-/** How a message ends, and whom a connection is for, only the proxies themselves may say. */
+/** Headers that routes may not modify, because they control message framing and the connection. */
 const ownHeaders = [
   'connection',
   'content-length',
@@ -266,11 +290,15 @@ const token = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
 function headerChanges({ set = [], add = [], remove = [] }: HeaderModifier): HeaderChanges {
   for (const name of [...[...set, ...add].map((header) => header.name), ...remove])
     if (!token.test(name) || ownHeaders.includes(name.toLowerCase()))
-      throw new Unsupported(`changes the header ${JSON.stringify(name)}`);
+      throw new Unsupported(
+        `modifies the header ${JSON.stringify(name)}, which is reserved or not a valid header name`,
+      );
   const pairOf = ({ name, value }: { name: string; value: string }): Header => {
-    // Objects may be older than the rule for what they say.
+    // Check again here, because stored objects may predate the API server's validation of header values.
     if (!/^[\t\x20-\x7e\x80-\xff]*$/.test(value))
-      throw new Unsupported(`gives the header ${name} more than a line`);
+      throw new Unsupported(
+        `sets the header ${name} to a value with a line break or another invalid character`,
+      );
     return [name, value];
   };
   return { set: set.map(pairOf), add: add.map(pairOf), remove };

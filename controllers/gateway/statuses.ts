@@ -1,4 +1,7 @@
-/** What the statuses of Gateways, their classes and routes say, in the words of the Gateway API. Pure. */
+/**
+ * Builds the statuses of Gateways, GatewayClasses and routes, with the conditions that the Gateway API
+ * defines. Pure functions.
+ */
 import { gatewayController } from '../../api/kinds/gateways/gateway-names.ts';
 import type { ParentStatus } from '../../api/kinds/gateways/reference-shapes.ts';
 import { names } from '../../api/kinds/names.ts';
@@ -10,7 +13,7 @@ import type { GatewayDecision, RouteVerdict } from './decide-gateway.ts';
 import { supportedFeatures } from './features.ts';
 import { isServed, type JudgedListener } from './listeners.ts';
 
-/** Where a Gateway is reached, or why it is not. */
+/** The addresses of a Gateway, and the reason if it is not reachable. */
 export interface Reach {
   addresses: readonly string[];
   problem?: Problem;
@@ -73,20 +76,26 @@ export function gatewayStatus(
 const groupOfRoutes = names.Gateway.group;
 const notValid = (listeners: string): Problem => ({
   reason: 'ListenersNotValid',
-  message: `nothing is served: see the conditions of ${listeners}`,
+  message: `the Gateway has no valid listener; see the conditions of these listeners: ${listeners}`,
 });
 
-/** What of it cannot be served at all. */
+/** Returns the problem that makes the whole Gateway unacceptable, if there is one. */
 function refusalOf({ spec: { addresses = [], infrastructure } }: Gateway): Problem | undefined {
   const other = addresses.find(({ type }) => type !== 'IPAddress');
   if (other)
-    return { reason: 'UnsupportedAddress', message: `addresses of type ${other.type} are not served` };
+    return {
+      reason: 'UnsupportedAddress',
+      message: `address type ${other.type} is not supported; use IPAddress`,
+    };
   if (addresses.length > 1)
-    return { reason: 'UnsupportedAddress', message: 'a Gateway can ask for one address' };
+    return { reason: 'UnsupportedAddress', message: 'spec.addresses may contain at most one address' };
   const { kind, name } = infrastructure?.parametersRef ?? {};
   return kind === undefined
     ? undefined
-    : { reason: 'InvalidParameters', message: `${kind} ${name}: there are no parameters to set` };
+    : {
+        reason: 'InvalidParameters',
+        message: `parametersRef is not supported; remove the reference to ${kind} ${name}`,
+      };
 }
 
 function listenerConditions(
@@ -111,7 +120,7 @@ function listenerConditions(
     ['ResolvedRefs', unresolved],
     ['Programmed', isBad ? { reason, message: (refusal ?? conflict ?? unresolved)?.message ?? '' } : reach],
   ];
-  // True is bad in these.
+  // These conditions have negative polarity: True indicates a problem.
   const told = (type: string, problem: Problem): NewCondition => ({
     type,
     status: 'True',
@@ -127,7 +136,7 @@ function listenerConditions(
           since('OverlappingTLSConfig'),
           told('OverlappingTLSConfig', {
             reason: 'OverlappingHostnames',
-            message: 'another listener of this port is for some of its hosts',
+            message: 'the hostname overlaps with that of another TLS listener on the same port',
           }),
           nowMs,
         )
@@ -136,13 +145,13 @@ function listenerConditions(
   return [...conditions(gateway, known, { verdicts, nowMs }), ...extra];
 }
 
-/** Of one parent; `before`: what was said of it. */
+/** Returns a route's status entry for one parent. `before` is the previous entry. */
 export function parentStatus(
   { route, parent, refusal, partly, passedOver, unresolved }: RouteVerdict,
   before: ParentStatus | undefined,
   nowMs: number,
 ): ParentStatus {
-  // True is bad in these, and they are there only then.
+  // These conditions have negative polarity, and are present only while they are True.
   const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': passedOver };
   const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
   const since = (type: string) => before?.conditions?.filter((each) => each.type === type);
@@ -167,7 +176,7 @@ export function classStatus(gatewayClass: GatewayClass, nowMs: number): GatewayC
   const { kind, name } = gatewayClass.spec.parametersRef ?? {};
   const problem = kind && {
     reason: 'InvalidParameters',
-    message: `${kind} ${name}: there are no parameters to set`,
+    message: `parametersRef is not supported; remove the reference to ${kind} ${name}`,
   };
   const verdicts: Verdict[] = [
     ['Accepted', problem || undefined],

@@ -1,4 +1,7 @@
-/** What there is, as far as Gateways are concerned: the controller and the proxies each have it in their caches. */
+/**
+ * The cluster objects that Gateway routing depends on. The controller and each proxy provide them from their
+ * own caches.
+ */
 import { gatewayController } from '../../api/kinds/gateways/gateway-names.ts';
 import type {
   EndpointSlice,
@@ -22,16 +25,16 @@ export interface GatewayWorld {
   tlsRoutes: readonly TLSRoute[];
   tcpRoutes: readonly TCPRoute[];
   grants: readonly ReferenceGrant[];
-  /** Of a namespace. */
+  /** Returns the labels of a namespace. */
   labels(namespace: string): Labels;
-  /** By `namespace/name`. */
+  /** Returns the Service with this `namespace/name` key. */
   service(key: string): Service | undefined;
   secret(key: string): Secret | undefined;
-  /** Of the service. */
+  /** Returns the EndpointSlices of the Service with this key. */
   slices(key: string): readonly EndpointSlice[];
 }
 
-/** A route of any kind. */
+/** An HTTPRoute, GRPCRoute, TLSRoute or TCPRoute, tagged with its kind. */
 export type Route =
   | { kind: 'HTTPRoute'; object: HTTPRoute }
   | { kind: 'GRPCRoute'; object: GRPCRoute }
@@ -47,7 +50,7 @@ export function routesIn({ httpRoutes, grpcRoutes, tlsRoutes, tcpRoutes }: Gatew
   ].filter(({ object }) => object.metadata.deletionTimestamp === undefined);
 }
 
-/** Those whose class names our controller. */
+/** Returns the Gateways whose GatewayClass specifies Gantry's controller. */
 export function servedGateways({ gateways, classes }: Pick<GatewayWorld, 'gateways' | 'classes'>): Gateway[] {
   const own = new Set(
     classes

@@ -1,4 +1,4 @@
-/** The servers behind a port of a service: its endpoints that take requests. Pure. */
+/** Resolves a Service port to HAProxy servers: the endpoints that can accept requests. Pure functions. */
 import { isIP } from 'node:net';
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
@@ -15,7 +15,7 @@ interface WantedService {
 }
 
 export interface FoundBackend {
-  /** Absent where there is no such port. */
+  /** The Service's port number. Unset if the Service or the port was not found. */
   port?: number;
   servers: ReadonlyMap<string, Server>;
   problem?: Problem;
@@ -32,16 +32,19 @@ export function backendOf(
     servers: none,
     problem: { reason, message },
   });
-  if (!service) return lacking('ServiceNotFound', `there is no Service ${name}`);
+  if (!service) return lacking('ServiceNotFound', `Service ${name} not found`);
   const { type, ports = [], clusterIP = '' } = service.spec;
   if (type === 'ExternalName')
-    return lacking('BadBackend', `Service ${name} is an alias for a name elsewhere`);
+    return lacking(
+      'BadBackend',
+      `Service ${name} has type ExternalName, which is not supported as a backend`,
+    );
   const port = ports.find((each) => (wanted.name ? each.name === wanted.name : each.port === wanted.number));
   if (port?.protocol !== 'TCP') {
     const there = ports.map((each) => [each.port, each.name].filter(Boolean).join(' ')).join(', ');
     return lacking(
       'PortNotFound',
-      `Service ${name} has no TCP port ${wanted.name ?? wanted.number}; it has ${there}`,
+      `Service ${name} has no TCP port ${wanted.name ?? wanted.number} (available ports: ${there})`,
     );
   }
   const spoken = spokenBy(port.appProtocol, service);
@@ -49,17 +52,20 @@ export function backendOf(
     serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', spoken),
     canarySharesOf(service),
   );
-  // Whoever connects to the address of such a service wakes its job, and is held until a task is there.
+  // The Service's job is scaled to zero. A connection to the cluster IP wakes the job, and is held until a
+  // task is ready.
   if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
     return {
       port: port.port,
       servers: new Map([['asleep', { address: clusterIP, port: port.port, wakes: true, ...spoken }]]),
     };
-  const empty = { reason: 'NoEndpoints', message: `no task of Service ${name} is ready` };
+  const empty = { reason: 'NoEndpoints', message: `Service ${name} has no ready endpoints` };
   return { port: port.port, servers, ...(servers.size === 0 ? { problem: empty } : {}) };
 }
 
-/** Of a port whose tasks show certificates that the cluster has given them. */
+/**
+ * The appProtocol of a port whose tasks serve TLS with cluster-issued certificates, which the proxy verifies.
+ */
 const verifiedProtocol = 'gantry.dev/https';
 
 type Spoken = Pick<Server, 'protocol' | 'verified'>;
@@ -70,13 +76,16 @@ function spokenBy(appProtocol: string | undefined, { metadata }: Service): Spoke
     : { protocol: protocolOf(appProtocol) };
 }
 
-/** As Kubernetes writes it down (KEP-3726), and as gRPC's users do. */
+/**
+ * Maps appProtocol to a backend protocol. Accepts the Kubernetes values (KEP-3726) and those commonly used
+ * for gRPC.
+ */
 function protocolOf(appProtocol = ''): Protocol {
   if (['kubernetes.io/h2c', 'h2c', 'grpc'].includes(appProtocol.toLowerCase())) return 'h2c';
   return appProtocol.toLowerCase() === 'https' ? 'https' : 'http';
 }
 
-/** Of the ready ones; where there are none, of those that end but still serve. */
+/** Returns the ready endpoints or, if there are none, the terminating endpoints that are still serving. */
 function serversOf(
   slices: readonly EndpointSlice[],
   portName: string,
@@ -98,7 +107,10 @@ function serversOf(
   return ready.size > 0 ? ready : ending;
 }
 
-/** The proxy shares its node's network: what listens for the node alone is nobody's to publish. */
+/**
+ * Address ranges that may not be backends. The proxy uses the host network, so they would expose node-local
+ * services.
+ */
 const notPublic = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'].map(parseRange);
 
 function isReachable(address: string): boolean {
@@ -106,7 +118,9 @@ function isReachable(address: string): boolean {
   return isIP(address) === 6 && /^(?!f[ef])[1-9a-f][0-9a-f]{3}:/i.test(address);
 }
 
-/** Tasks by their names, as in logs and metrics. */
+/**
+ * Returns the server name for logs and metrics: the task's name if it is usable, otherwise `address:port`.
+ */
 function serverName({ targetRef, addresses: [address = ''] }: Endpoint, port: number): string {
   const name = targetRef?.name ?? '';
   return name !== '' && dnsSubdomainError(name) === undefined ? name : `${address}:${port}`;

@@ -1,8 +1,8 @@
 /**
- * Which share of the requests to a service the canaries behind it get, while an update waits to be promoted: as an annotation of the
- * service says it, and as weights of the servers in the proxies. Pure.
+ * Parses the Service annotation that specifies how much traffic canaries get while a rollout awaits
+ * promotion, and converts it to HAProxy server weights. Pure functions.
  *
- *   gantry.dev/canary-traffic: web:0-1=5     tasks web-0 and web-1, whatever their attempt, get 5 % together
+ *   gantry.dev/canary-traffic: web:0-1=5    tasks web-0 and web-1 (any attempt) together get 5%
  */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Server } from './routes.ts';
@@ -10,7 +10,7 @@ import type { Server } from './routes.ts';
 export const canaryTrafficAnnotation = 'gantry.dev/canary-traffic';
 
 export interface CanaryShare {
-  /** What the names of its tasks begin with. */
+  /** The name prefix of the canary tasks. */
   tasks: string;
   first: number;
   last: number;
@@ -20,7 +20,7 @@ export interface CanaryShare {
 export const shareText = ({ tasks, first, last, percent }: CanaryShare): string =>
   `${tasks}:${first}-${last}=${percent}`;
 
-/** What somebody else wrote there, and is none, counts for nothing. */
+/** Parses the Service's canary traffic annotation. Malformed entries are ignored. */
 export function canarySharesOf({ metadata }: Service): CanaryShare[] {
   const texts = metadata.annotations?.[canaryTrafficAnnotation]?.split(',') ?? [];
   return texts.flatMap((text) => {
@@ -30,10 +30,13 @@ export function canarySharesOf({ metadata }: Service): CanaryShare[] {
   });
 }
 
-/** The most that HAProxy takes. */
+/** The highest server weight that HAProxy accepts. */
 const maxWeight = 256;
 
-/** With weights by which each share goes to its servers, and what is left to the others. Where there are no others, all get the same. */
+/**
+ * Returns the servers with weights that give each canary group its percentage, and the other servers the
+ * remainder. If all or none of the servers are canaries, traffic is split evenly.
+ */
 export function weighted(
   servers: ReadonlyMap<string, Server>,
   shares: readonly CanaryShare[],
@@ -52,7 +55,8 @@ export function weighted(
   const weights = new Map(
     all.flatMap(({ percent, names }) => {
       const whole = Math.round(percent * scale);
-      // What cannot be parted evenly: some get one more, and where there are many for little, some get nothing.
+      // If the weight does not divide evenly, the first servers get one extra. With many servers and a small
+      // share, some get weight 0.
       return names.map((name, index): [string, number] => [
         name,
         Math.min(maxWeight, Math.floor(whole / names.length) + (index < whole % names.length ? 1 : 0)),
@@ -62,7 +66,10 @@ export function weighted(
   return new Map([...servers].map(([name, server]) => [name, { ...server, weight: weights.get(name) ?? 1 }]));
 }
 
-/** `web-0-3`; `web-0` of a job whose tasks keep their names. */
+/**
+ * Returns whether the task name is in the canary range. Names look like `web-0-3`, or `web-0` if the job's
+ * tasks have stable names.
+ */
 function isOf(name: string, { tasks, first, last }: CanaryShare): boolean {
   if (!name.startsWith(`${tasks}-`)) return false;
   const [, index] = /^(\d+)(?:-\d+)?$/.exec(name.slice(tasks.length + 1)) ?? [];

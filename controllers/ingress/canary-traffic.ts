@@ -1,6 +1,7 @@
 /**
- * Tells the proxies which share of the requests the canaries of a job get (`spec.update.canaryTraffic`): an annotation of each service
- * that leads to them says so, from the change of the template on, until it is promoted, or taken back and the canaries are gone.
+ * The canary traffic controller passes a job's `spec.update.canaryTraffic` to the proxies, through an
+ * annotation on each Service that selects the job's tasks. The annotation is set when the template changes.
+ * It is removed when the update is promoted, or once it has been rolled back and the canaries are deleted.
  */
 import { firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';
@@ -12,7 +13,7 @@ import { isTryingOut } from '../job/canary.ts';
 import { isBackToStable } from '../job/revert.ts';
 import { canaryTrafficAnnotation, shareText } from './canary-shares.ts';
 
-/** Other changes must not cost a look at every service of the namespace. */
+/** Filters out other job changes, because each event reconciles every Service in the namespace. */
 const whenShareChanges: Predicate<Job> = (change) =>
   shareOf(change.object) !== (change.type === 'updated' ? shareOf(change.old) : undefined);
 
@@ -37,7 +38,10 @@ function servicesOf(job: Job, caches: Caches): string[] {
   return caches.cache(Service).list(job.metadata.namespace).map(keyOf);
 }
 
-/** In words of canary-shares.ts; undefined: its tasks are all alike to the proxies. */
+/**
+ * Returns the job's entry for the annotation, in the format of canary-shares.ts, or undefined if its tasks
+ * need no weighting.
+ */
 function shareOf(job: Job): string | undefined {
   const { metadata, spec, status } = job;
   const { canary = 0, canaryTraffic } = spec.update;

@@ -1,4 +1,7 @@
-/** The certificate in a Secret, as the proxies load it: read and written anew, so that nothing else of the Secret reaches them. Pure. */
+/**
+ * Loads the certificate and key from a TLS Secret for the proxies. Both are parsed and re-encoded, so that no
+ * other content of the Secret reaches HAProxy. Pure functions.
+ */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import type { Secret } from '../../api/kinds/resources.ts';
@@ -8,7 +11,10 @@ export type ReadCertificate = { pem: string; certificate: X509Certificate } | { 
 const known = new WeakMap<Secret, ReadCertificate>();
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Reading one takes a while, and objects in caches never change. */
+/**
+ * Returns the Secret's certificate. The result is memoized, because parsing is slow and cached objects are
+ * immutable.
+ */
 export function certificateIn(secret: Secret): ReadCertificate {
   const read = known.get(secret) ?? readCertificate(secret);
   known.set(secret, read);
@@ -26,17 +32,20 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
     if (!certificate) return { problem: 'has no certificate in tls.crt' };
     const privateKey = createPrivateKey(key);
     if (!certificate.checkPrivateKey(privateKey))
-      return { problem: 'has a key that is not that of its certificate' };
+      return { problem: 'has a private key that does not match its certificate' };
     const pem = [...certificates.map(String), privateKey.export({ type: 'pkcs8', format: 'pem' })].join('\n');
     if (!isStrong(pem)) return { problem: 'has a key that is too short, or a signature that is too weak' };
     return { pem: `${pem.replace(/\n+/g, '\n').trim()}\n`, certificate };
   } catch {
-    // The parser's own words may hold parts of the key.
-    return { problem: 'has a certificate or key that cannot be read (PEM, without a passphrase)' };
+    // Do not include the parser's error message, which may contain parts of the key.
+    return { problem: 'has a certificate or key that cannot be parsed (expected PEM without a passphrase)' };
   }
 }
 
-/** As OpenSSL of Debian sees it. HAProxy does not start at all when it refuses one certificate among many. */
+/**
+ * Returns whether the certificate meets Debian's OpenSSL security level. HAProxy fails to start if it rejects
+ * even one certificate.
+ */
 function isStrong(pem: string): boolean {
   try {
     createSecureContext({ cert: pem, key: pem, ciphers: 'DEFAULT@SECLEVEL=2' });
@@ -46,7 +55,7 @@ function isStrong(pem: string): boolean {
   }
 }
 
-/** The names a certificate is good for. */
+/** Returns the DNS names that the certificate is valid for. */
 export function namesOf({ subjectAltName = '' }: X509Certificate): string[] {
   return [...subjectAltName.matchAll(/DNS:([^,\s"]+)/g)].map(([, name = '']) => name);
 }

@@ -1,9 +1,11 @@
 /**
- * From Ingresses, and what they name, to what the proxies do: the same for the controller, which says what is wrong, and for
- * each proxy. Pure. A host belongs to one namespace (host-owners.ts), where the older Ingress wins a path. What is wrong with one
- * rule leaves the others as they are.
+ * Computes the proxies' routing tables from Ingresses and the objects that they reference. The controller,
+ * which reports the problems, and every proxy run this same code. A host belongs to one namespace (see
+ * host-owners.ts), and within it the older Ingress wins a path. An invalid rule does not affect other rules.
+ * Pure functions.
  *
- * Invariant: everything in the result was checked or made here, and is safe in the proxy's files and on its socket.
+ * Invariant: every value in the result was validated or generated here, so it is safe to write to HAProxy's
+ * files and control socket.
  */
 import {
   automatic,
@@ -39,18 +41,21 @@ import { emptySummary, type Summary } from './summary.ts';
 export interface World {
   ingresses: readonly Ingress[];
   classes: readonly IngressClass[];
-  /** By `namespace/name`. */
+  /** Returns the Service with this `namespace/name` key. */
   service(key: string): Service | undefined;
   secret(key: string): Secret | undefined;
-  /** Of the service. */
+  /** Returns the EndpointSlices of the Service with this key. */
   slices(key: string): readonly EndpointSlice[];
-  /** Network policies that keep proxies from these servers of the namespace; only the controller, which tells people, asks. */
+  /**
+   * Returns the NetworkPolicies that block the proxies from reaching these servers. Only the controller
+   * provides this, to warn users.
+   */
   keptOutBy?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
 }
 
 export interface Decision {
   routes: Routes;
-  /** By `namespace/name` of the Ingress, of each that is ours. */
+  /** The problems of each Ingress that Gantry serves, keyed by `namespace/name`. */
   problems: ReadonlyMap<string, readonly Problem[]>;
   summaries: ReadonlyMap<string, Summary>;
 }
@@ -69,7 +74,7 @@ export function decideRoutes(world: World): Decision {
   return draft;
 }
 
-/** Those whose class names our controller. */
+/** Returns the Ingresses whose IngressClass specifies Gantry's controller. */
 export function servedIngresses({ ingresses, classes }: Pick<World, 'ingresses' | 'classes'>): Ingress[] {
   const own = new Set(
     classes.filter(({ spec }) => spec?.controller === ingressController).map(({ metadata }) => metadata.name),
@@ -84,15 +89,18 @@ export function isAutomatic({ metadata }: Ingress): boolean {
   return metadata.annotations?.[certificateAnnotation] === automatic;
 }
 
-/** `namespace/name` of the Secrets that an Ingress names. */
+/** Returns the `namespace/name` of each TLS Secret that the Ingress references. */
 export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] {
   return (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${namespace}/${secretName}`] : []));
 }
 
-/** HAProxy reads 16 KiB of a map as a line, and what is behind them as the next: it would be a rule of its own. */
+/** HAProxy splits map lines after 16 KiB, so the rest of a longer path would be parsed as a separate rule. */
 const maxPathLength = 4_000;
 
-/** Keys in the map of exact paths, or in that of prefixes. */
+/**
+ * Returns the keys to deny for a protected path: in the exact-path map for `Exact`, otherwise in the prefix
+ * map.
+ */
 function deniedPaths(written: string, pathType: string): string[] {
   if (pathType === 'Exact') return [canonicalPath(written) ?? []].flat().filter(fitsMap);
   return patternPrefixes(written, { isPathPrefix: pathType === 'Prefix' }).filter(fitsMap);
@@ -101,7 +109,7 @@ function deniedPaths(written: string, pathType: string): string[] {
 const fitsMap = (path: string): boolean => path.length <= maxPathLength;
 
 function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
-  const what = site === anySite ? 'all hosts that no rule names' : `host ${site}`;
+  const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
     ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only its namespace can use it`
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; its owner can allow this namespace with the annotation ${shareWildcardAnnotation}`;
@@ -122,15 +130,18 @@ class Draft implements Decision {
   } satisfies Routes;
   readonly #world: World;
   readonly #owners: HostOwners;
-  /** Ingresses with access control annotations, which Gantry does not enforce. */
+  /** The Ingresses with access control annotations, which Gantry does not enforce. */
   readonly #protected = new Set<Ingress>();
-  /** Hosts that no Ingress names, but that a certificate has → the first Ingress with such a certificate. */
+  /**
+   * Maps each host that appears only in a certificate, and in no Ingress spec, to the first Ingress that uses
+   * such a certificate.
+   */
   readonly #certificateHosts = new Map<string, Ingress>();
-  /** Place in a map of routes → whose it is. */
+  /** Maps each host and path in the routing maps to the Ingress that owns it. */
   readonly #claims = new Map<string, Ingress>();
-  /** Hosts that have a certificate. */
+  /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
-  /** By service and port: many rules lead to one. */
+  /** Caches resolved backends by Service and port, because many rules share one. */
   readonly #found = new Map<string, FoundBackend>();
 
   constructor(world: World, ingresses: readonly Ingress[]) {
@@ -156,7 +167,10 @@ class Draft implements Decision {
     }
   }
 
-  /** After all rules: requests for a protected path must not reach the backend through an equal or less specific rule. */
+  /**
+   * Denies the paths that have unenforced access control. Runs after all rules are added, so that requests
+   * for such a path cannot reach the backend through an equal or less specific rule.
+   */
   denyProtectedPaths(ingress: Ingress): void {
     for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = host?.toLowerCase() || anySite;
@@ -182,7 +196,10 @@ class Draft implements Decision {
     }
   }
 
-  /** After all rules: what a rule says of the same place goes before. */
+  /**
+   * Adds the Ingress's default backend. Runs after all rules are added, because a rule for the same host and
+   * path takes precedence.
+   */
   addDefault(ingress: Ingress): undefined {
     const { defaultBackend, rules = [] } = ingress.spec ?? {};
     if (!defaultBackend) return;
@@ -200,7 +217,7 @@ class Draft implements Decision {
       return this.#tell(
         ingress,
         'Conflict',
-        `the default backend for all hosts is that of Ingress ${keyOf(first)}, which claimed it first`,
+        `spec.defaultBackend is ignored: Ingress ${keyOf(first)} already defines the default backend for all hosts`,
       );
     this.routes.exact.set(fallback, backend);
     this.routes.rules.set(`=${fallback}`, rule);
@@ -211,14 +228,14 @@ class Draft implements Decision {
       if (!secretName) continue;
       const key = `${ingress.metadata.namespace}/${secretName}`;
       const secret = this.#world.secret(key);
-      // Whoever gets it says how far that is.
+      // The certificate has not been issued yet. The certificates controller reports its progress.
       if (!secret && isAutomatic(ingress)) continue;
       const read = secret ? certificateIn(secret) : { problem: 'does not exist' };
       if ('problem' in read) {
         this.#tell(
           ingress,
           'BadCertificate',
-          `Secret ${secretName} ${read.problem}: TLS gets a self-signed certificate`,
+          `Secret ${secretName} ${read.problem}; a self-signed certificate is served instead`,
         );
         continue;
       }
@@ -227,7 +244,11 @@ class Draft implements Decision {
       const allowed = wanted.flatMap((host) => this.#certifiableHosts(ingress, host));
       const other = allowed.find((host) => !read.certificate.checkHost(host.replace(/^\*/, 'any')));
       if (other)
-        this.#tell(ingress, 'BadCertificate', `the certificate in Secret ${secretName} is not for ${other}`);
+        this.#tell(
+          ingress,
+          'BadCertificate',
+          `the certificate in Secret ${secretName} is not valid for host ${other}`,
+        );
       const { hosts: known = [] } = this.routes.certificates.get(key) ?? {};
       const free = [...new Set(allowed)].filter((host) => !this.#certified.has(host));
       for (const host of free) this.#certified.add(host);
@@ -236,7 +257,10 @@ class Draft implements Decision {
     }
   }
 
-  /** After all others, so that who only asks for a certificate takes no host from a rule. */
+  /**
+   * Adds the ACME HTTP-01 challenge responses. Runs last, so that an Ingress that only requests a certificate
+   * cannot take a host from a rule.
+   */
   addChallenges(ingress: Ingress): void {
     const thumbprint = ingress.metadata.annotations?.[challengeAnnotation];
     if (!isThumbprint(thumbprint)) return;
@@ -247,17 +271,24 @@ class Draft implements Decision {
     }
   }
 
-  /** Undefined when the host is none, or another namespace's. */
+  /**
+   * Returns the host's key in the routing maps. Reports a problem and returns undefined if the host is
+   * invalid or belongs to another namespace.
+   */
   #siteFor(ingress: Ingress, host: string): string | undefined {
     const name = host.toLowerCase();
     if (name !== '' && dnsSubdomainError(name.replace(/^\*\./, '')) !== undefined)
-      return this.#tell(ingress, 'BadHost', `${JSON.stringify(host)} is no host name`);
+      return this.#tell(ingress, 'BadHost', `${JSON.stringify(host)} is not a valid host name`);
     const site = name || anySite;
     const rival = this.#owners.rivalOf(ingress, site);
     return rival ? this.#tell(ingress, 'HostTaken', takenMessage(site, rival)) : site;
   }
 
-  /** If the wildcard of a certificate belongs to another namespace, the Ingress still uses it for its own hosts under it. */
+  /**
+   * Returns the hosts for which the Ingress may serve a certificate that names `host`. If `host` is a
+   * wildcard that belongs to another namespace, the Ingress can still use the certificate for its own hosts
+   * under that wildcard.
+   */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;
     if (first.metadata.namespace !== ingress.metadata.namespace)
@@ -281,13 +312,13 @@ class Draft implements Decision {
       return this.#tell(
         ingress,
         'BadPath',
-        `path ${JSON.stringify(written)}: no request has it, as paths are simplified first`,
+        `path ${JSON.stringify(written)} can never match, because request paths are normalized before routing`,
       );
     if (path.length > maxPathLength)
       return this.#tell(
         ingress,
         'BadPath',
-        `path ${written.slice(0, 40)}…: is longer than ${maxPathLength} characters, as requests have them`,
+        `path ${written.slice(0, 40)}… is longer than ${maxPathLength} characters after URL encoding`,
       );
     const isExact = pathType === 'Exact';
     const place = `${site}${isExact ? path : asPrefix(path)}`;
@@ -297,7 +328,7 @@ class Draft implements Decision {
       return this.#tell(
         ingress,
         'Conflict',
-        `${site}${path} is served for Ingress ${keyOf(first)}, which is older`,
+        `${site}${path} is already routed by the older Ingress ${keyOf(first)}`,
       );
     if (first) return;
     this.#claims.set(claim, ingress);
@@ -309,7 +340,7 @@ class Draft implements Decision {
     if (this.#isProtected(ingress, target)) return forbidden;
     const { service: wanted } = target;
     if (!wanted) {
-      this.#tell(ingress, 'BadBackend', 'a backend that is no service cannot be served');
+      this.#tell(ingress, 'BadBackend', 'only Service backends are supported');
       return unavailable;
     }
     const key = `${ingress.metadata.namespace}/${wanted.name}`;
@@ -327,14 +358,17 @@ class Draft implements Decision {
       this.#tell(
         ingress,
         'PolicyRefuses',
-        `network policy ${keepers.join(', ')} keeps proxies from tasks of Service ${wanted.name} on other nodes: name the addresses of the nodes in an ipBlock`,
+        `NetworkPolicy ${keepers.join(', ')} blocks the ingress proxies from reaching tasks of Service ${wanted.name} on other nodes; allow the node addresses with an ipBlock`,
       );
     const name = `${ingress.metadata.namespace}:${wanted.name}:${found.port}`;
     this.routes.backends.set(name, found.servers);
     return name;
   }
 
-  /** Kong and the HAProxy controllers also read their annotations from the Service of a backend. */
+  /**
+   * Returns whether the Ingress or the backend's Service has access control annotations. Kong and the HAProxy
+   * ingress controllers also read such annotations from the Service.
+   */
   #isProtected(ingress: Ingress, { service: wanted }: Target): boolean {
     if (this.#protected.has(ingress)) return true;
     const service = wanted && this.#world.service(`${ingress.metadata.namespace}/${wanted.name}`);

@@ -1,6 +1,7 @@
 /**
- * Which namespace owns each host of the Ingresses: the one with the oldest claim (api/kinds/networking/host-claims.ts). A wildcard
- * rule also reserves the hosts under it, except those that were claimed before it. Pure.
+ * Determines which namespace owns each Ingress host: the one with the oldest claim (see
+ * api/kinds/networking/host-claims.ts). A wildcard rule also reserves the hosts under it, except those that
+ * were claimed before it. Pure functions.
  */
 import {
   creationMs,
@@ -18,24 +19,32 @@ export interface HostClaim {
   /** A host name, a wildcard, `anyHostClaim` or `defaultBackendClaim`. */
   host: string;
   sinceMs: number;
-  /** It comes from `spec.rules`, not from `spec.tls`. */
+  /** Whether the claim comes from `spec.rules` rather than `spec.tls`. */
   isRule: boolean;
-  /** It was made before the API server recorded claims, and keeps the precedence that it had then. */
+  /**
+   * Whether the claim predates the API server's recording of claims. Such a claim keeps its original
+   * precedence.
+   */
   isLegacy: boolean;
 }
 
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
-  /** By wildcard: the rules of its owner. A wildcard in `spec.tls` reserves nothing, as teams often share such a certificate. */
+  /**
+   * The owner's rules for each wildcard. A wildcard in `spec.tls` reserves nothing, because teams often share
+   * a wildcard certificate.
+   */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
-  /** `ingresses`: all that Gantry serves. */
+  /** `ingresses` must hold all Ingresses that Gantry serves. */
   constructor(ingresses: readonly Ingress[]) {
     const claims = ingresses.flatMap(claimsOf).sort(byPrecedence);
     for (const claim of claims) this.#add(claim);
   }
 
-  /** The claim of another namespace that keeps the Ingress from this host. */
+  /**
+   * Returns the claim of another namespace that prevents the Ingress from using this host, if there is one.
+   */
   rivalOf({ metadata: { namespace = '' } }: Ingress, host: string): HostClaim | undefined {
     const owner = this.#owners.get(host);
     if (owner) return owner.ingress.metadata.namespace === namespace ? undefined : owner;
@@ -44,12 +53,15 @@ export class HostOwners {
     return rules.some(({ ingress }) => isOpenTo(ingress, namespace)) ? undefined : rules[0];
   }
 
-  /** The Ingress with the oldest claim. */
+  /** Returns the Ingress with the oldest claim to the host. */
   ownerOf(host: string): Ingress | undefined {
     return this.#owners.get(host)?.ingress;
   }
 
-  /** A host under the wildcard that another namespace claimed before the wildcard's owner did. */
+  /**
+   * Returns the claim to a host under the wildcard that another namespace made before the wildcard was
+   * claimed.
+   */
   olderHostUnder(wildcard: string): HostClaim | undefined {
     const owner = this.#owners.get(wildcard);
     if (!owner || owner.isLegacy) return undefined;
@@ -85,14 +97,17 @@ function claimsOf(ingress: Ingress): HostClaim[] {
   });
 }
 
-/** Earlier versions never let a host in `spec.tls` take a host from a rule; an upgrade must not change that. */
+/**
+ * Sorts claims oldest first, but legacy `spec.tls` claims last. Earlier versions never let a host in
+ * `spec.tls` take a host from a rule, and an upgrade must not change that.
+ */
 function byPrecedence(left: HostClaim, right: HostClaim): number {
   const rankOf = ({ isLegacy, isRule }: HostClaim): number => (isLegacy && !isRule ? 1 : 0);
   const difference = rankOf(left) - rankOf(right) || left.sinceMs - right.sinceMs;
   return difference || (left.ingress === right.ingress ? 0 : byAge(left.ingress, right.ingress));
 }
 
-/** In an Ingress, `*` stands for exactly one label. */
+/** Returns the wildcard that matches the host. In an Ingress, `*` matches exactly one DNS label. */
 export const wildcardOver = (host: string): string => host.replace(/^[^.]*/, '*');
 
 function isOpenTo({ metadata }: Ingress, namespace: string): boolean {

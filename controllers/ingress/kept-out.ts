@@ -1,6 +1,7 @@
 /**
- * Whether network policies keep the proxies from the tasks of a backend. What a proxy says to a task of another node comes from the
- * address of its node, which a rule can name only as one. Pure.
+ * Detects NetworkPolicies that block the ingress proxies from reaching a backend's tasks. Traffic from a
+ * proxy to a task on another node has the proxy node's address as its source, so only an ipBlock rule can
+ * allow it. Pure functions.
  */
 import { isolationOf } from '../../api/kinds/networking/policies/isolation.ts';
 import { allowedBy } from '../../api/kinds/networking/policies/judge.ts';
@@ -11,15 +12,18 @@ import { familyOf } from '../../lib/ip-address.ts';
 import type { Server } from './routes.ts';
 
 export interface Keepers {
-  /** By its name, in the namespace of the backend. */
+  /** Returns the task with this name in the backend's namespace. */
   task: (name: string) => Task | undefined;
-  /** Of this namespace. */
+  /** The NetworkPolicies in the backend's namespace. */
   policies: readonly NetworkPolicy[];
-  /** Addresses of the nodes that have one. */
+  /** The addresses of the nodes that run a proxy. */
   proxies: readonly string[];
 }
 
-/** The policies that do; undefined: none. Tasks of a service are selected alike, so one is looked at. */
+/**
+ * Returns the names of the blocking policies, or undefined if the proxies are not blocked. Checks only one
+ * task, because policies select all tasks of a Service alike.
+ */
 export function keptOutBy(
   servers: ReadonlyMap<string, Server>,
   { task: taskOf, policies, proxies }: Keepers,

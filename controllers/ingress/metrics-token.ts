@@ -1,4 +1,7 @@
-/** The bearer token for the metrics of the proxies that name routes and Services, and so reveal something of every namespace. */
+/**
+ * The key of the Secret with the bearer token for the proxies' metrics. These need a token because they
+ * reveal route and Service names from every namespace.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { proxyMetricsSecret } from '../../api/kinds/networking/ingress-names.ts';
 import { Secret } from '../../api/kinds/resources.ts';
@@ -9,7 +12,10 @@ import { isRefusal } from '../ignoring-changes.ts';
 
 export const metricsSecretKey = keyOf({ metadata: proxyMetricsSecret });
 
-/** Creates the Secret if it is missing. If that is refused, the proxies still run, and refuse all requests for these metrics. */
+/**
+ * Creates the token Secret if it is missing. If the API server rejects it, the proxies still run, but deny
+ * all requests for the protected metrics.
+ */
 export async function ensureMetricsToken({
   cache,
   client,
@@ -23,7 +29,7 @@ export async function ensureMetricsToken({
     });
 }
 
-/** SHA-256 of the token, in hex: the configuration of HAProxy holds no more than that. */
+/** Returns the hex SHA-256 digest of the token. HAProxy's configuration contains only this digest. */
 export function metricsTokenDigest(secret: Secret | undefined): string | undefined {
   const token = Buffer.from(secret?.data?.['token'] ?? '', 'base64')
     .toString()

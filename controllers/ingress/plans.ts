@@ -1,6 +1,7 @@
 /**
- * What the proxies do with requests where that is more than to pass them to one backend: conditions, shares of several backends,
- * and changes on the way. A target in routes.ts is the name of a backend, or of a plan, which begins with a question mark.
+ * A plan describes request handling that goes beyond forwarding to one backend: match conditions, weighted
+ * backends, and request or response modifications. A target in routes.ts is either a backend name or a plan
+ * name, which starts with a question mark.
  */
 
 export type Header = readonly [name: string, value: string];
@@ -11,13 +12,13 @@ export interface HeaderChanges {
   remove?: readonly string[];
 }
 
-/** A new path: all of it, or what takes the place of the beginning `instead`. */
+/** A path rewrite. `path` replaces the prefix `instead` if that is set, and the whole path otherwise. */
 export interface NewPath {
   path: string;
   instead?: string;
 }
 
-/** What happens to a request and its answer on their way. */
+/** The modifications that the proxy applies to a request and its response. */
 export interface Changes {
   request?: HeaderChanges;
   answer?: HeaderChanges;
@@ -28,14 +29,14 @@ export interface Changes {
 export interface Redirect {
   status: number;
   scheme: 'http' | 'https';
-  /** Default: that of the request. */
+  /** The host to redirect to. Defaults to the request's host. */
   host?: string;
-  /** Absent: that which the scheme has by itself. */
+  /** The port to redirect to. Defaults to the scheme's standard port. */
   port?: number;
   path?: NewPath;
 }
 
-/** Which pages of other sites may ask, as browsers are told (CORS). `*` is for all; in an origin, for the beginning of a host. */
+/** A CORS policy. `*` allows any value; inside an origin, it matches the leading part of the host name. */
 export interface Sharing {
   origins: readonly string[];
   methods: readonly string[];
@@ -45,35 +46,41 @@ export interface Sharing {
   maxAgeSeconds: number;
 }
 
-/** Requests are sent there too, and nobody waits for the answers. */
+/** A request mirror. The proxy sends copies of requests to it and ignores the responses. */
 export interface Copies {
-  /** `address:port` of those who may get one. */
+  /** The `address:port` of each endpoint that can receive mirrored requests. */
   servers: readonly string[];
-  /** Of a million requests. */
+  /** The fraction of requests to mirror, in parts per million. */
   share: number;
 }
 
 export interface Share extends Changes {
   backend: string;
-  /** Beside those of the others; 0: none. */
+  /** The weight relative to the rule's other backends. A backend with weight 0 gets no requests. */
   weight: number;
   redirect?: Redirect;
 }
 
 export interface Plan extends Changes {
-  /** What must all be so; of a parameter or header with several values, the first or the last counts. Absent: it is for every request. */
+  /**
+   * The conditions that a request must all satisfy. For a repeated query parameter the first value is
+   * compared, and for a repeated header the last. If unset, every request matches.
+   */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
-  /** Who gets the requests that `when` is not true of; absent: nobody, which is a 404. */
+  /** The target for requests that do not satisfy `when`. If unset, they get a 404. */
   otherwise?: string;
-  /** The name of its rule in logs and metrics, and of that which `otherwise` is the backend of. */
+  /**
+   * The name of this plan's rule in logs and metrics. `otherRule` is the name of the rule behind the
+   * `otherwise` backend.
+   */
   rule?: string;
   otherRule?: string;
   redirect?: Redirect;
   sharing?: Sharing;
   copies?: readonly Copies[];
-  /** How long the backend may be silent. */
+  /** How long to wait for data from the backend before timing out. */
   timeoutMs?: number;
-  /** Without one of a weight above 0, requests go to `broken`. */
+  /** The weighted backends. If none has a weight above 0, requests get a 500 from the `broken` backend. */
   shares: readonly Share[];
 }
 

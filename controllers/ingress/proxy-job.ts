@@ -1,6 +1,6 @@
 /**
- * The job of the way in: a task with HAProxy and `gantry-ingress` on each node. It is made once and then left as people want it,
- * say with a node selector. Pure.
+ * Defines the ingress proxy job, which runs HAProxy and `gantry-ingress` on every node. The job is created
+ * once and never updated, so operators can customize it, for example with a node selector. Pure functions.
  */
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -13,7 +13,7 @@ import type { Draft } from '../../client/client.ts';
 const volumeMounts = [{ name: 'run', mountPath: '/run/ingress' }];
 const noRights = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
 
-/** What it listens on; taken from the node. */
+/** The host ports that the ingress proxy listens on. */
 export const proxyPorts = { http: 80, https: 443, metrics: 8404 };
 
 const routesProgram = 'gantry-ingress';
@@ -21,12 +21,18 @@ const routesProgram = 'gantry-ingress';
 export const isProxy = ({ metadata }: Task): boolean =>
   metadata.namespace === ingressProxy.namespace && metadata.labels?.[jobNameLabel] === ingressProxy.name;
 
-/** People may have had a job of this name before: that is not to be started and stopped for us. */
+/**
+ * Returns whether the job really is the ingress proxy. A user's job may already have the same name, and the
+ * controller must not suspend or resume that job.
+ */
 export function isProxyJob({ spec }: Job): boolean {
   return spec.template.spec.containers.some(({ command = [] }) => command[0] === routesProgram);
 }
 
-/** It begins with the routes there are: its program comes to life before it does. */
+/**
+ * The script that starts HAProxy. It waits for `gantry-ingress` to write the configuration, so that HAProxy
+ * starts with the current routes.
+ */
 const startProxy = `PATH=$PATH:/usr/sbin
 command -v haproxy >/dev/null || { echo "this node has no haproxy: install the package haproxy" >&2; exit 1; }
 until [ -s /run/ingress/haproxy.cfg ]; do sleep 0.1; done
@@ -34,11 +40,11 @@ exec haproxy -W -db -S /run/ingress/master.sock,mode,600 -f /run/ingress/haproxy
 
 interface ProxyTask {
   ports: Readonly<Record<string, number>>;
-  /** What the program beside HAProxy is told. */
+  /** The arguments for the `gantry-ingress` sidecar. */
   words?: readonly string[];
-  /** Default: the network of the node. */
+  /** Whether to use the node's network. Defaults to true. */
   hostNetwork?: boolean;
-  /** How long it goes on when it is to end. */
+  /** How long the proxy keeps serving after termination begins (a preStop sleep). */
   lingerSeconds?: number;
 }
 
@@ -49,7 +55,7 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
   spec: {
     serviceAccountName: ingressProxy.name,
     ...(hostNetwork === undefined ? {} : { hostNetwork }),
-    // Requests under way may end.
+    // Gives in-flight requests time to finish.
     terminationGracePeriodSeconds: 30,
     volumes: [
       { name: 'run', emptyDir: { medium: 'Memory' } },
@@ -61,7 +67,7 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
         command: ['sh', '-c', startProxy],
         ports: Object.entries(ports).map(([name, containerPort]) => ({ name, containerPort })),
         resources: { requests: proxyRequests.proxy },
-        // SIGTERM would end it with the requests it has.
+        // SIGUSR1 stops HAProxy gracefully, whereas SIGTERM would abort in-flight requests.
         lifecycle: {
           stopSignal: 'SIGUSR1',
           ...(lingerSeconds ? { preStop: { sleep: { seconds: lingerSeconds } } } : {}),
@@ -72,7 +78,8 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
           capabilities: { drop: ['ALL'], add: ['NET_BIND_SERVICE', 'SETUID', 'SETGID', 'KILL'] },
         },
         terminationMessagePolicy: 'FallbackToLogsOnError',
-        // What strangers talk to gets no token.
+        // HAProxy is exposed to untrusted clients, so an empty volume hides the service account token from
+        // it.
         volumeMounts: [...volumeMounts, { name: 'nothing', mountPath: apiAccessPath, readOnly: true }],
       },
       {

@@ -1,6 +1,7 @@
 /**
- * The whole configuration of HAProxy, and the files it names. Nothing of a user's text is in the configuration itself: hosts and
- * paths are in maps, and names of backends and servers were checked (../decide-routes.ts). Pure.
+ * Generates the HAProxy configuration and the files that it references. No free-form user input appears in
+ * the configuration itself: hosts and paths are in map files, and backend and server names are validated in
+ * ../decide-routes.ts. Pure functions.
  */
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
@@ -10,7 +11,7 @@ import { planScript } from './plan-script.ts';
 import { planText, targetText } from './plan-text.ts';
 import { watchOptions } from './watched-servers.ts';
 
-/** HAProxy takes no longer line of a list of certificates than 64 KiB: one certificate may have several. */
+/** HAProxy limits a crt-list line to 64 KiB, so a certificate with many hosts is split over several lines. */
 const hostsInLine = 200;
 
 export function certificateLines(path: string, hosts: readonly string[]): string[] {
@@ -21,21 +22,30 @@ export function certificateLines(path: string, hosts: readonly string[]): string
   });
 }
 
-/** For services that come between two reloads: a proxy learns of no new backend without one. */
+/**
+ * Empty backends for Services that are added between reloads, because HAProxy cannot create a backend at
+ * runtime.
+ */
 export const spareBackends: readonly string[] = Array.from({ length: 50 }, (_, index) => `spare-${index}`);
 
-/** What a server is beside its address, in the configuration and on the socket alike. */
+/**
+ * Returns the HAProxy options that follow a server's address, both in the configuration file and in socket
+ * commands.
+ */
 export function serverOptions(server: Server, { serviceAuthority }: Pick<Paths, 'serviceAuthority'>): string {
   const { protocol, verified, weight } = server;
   const asked =
     verified === undefined
-      ? 'none' // a certificate that the task brings itself is known to nobody else
+      ? 'none' // a task's self-managed certificate has no known CA, so it cannot be verified
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
   const spoken = { http: '', h2c: ' proto h2', https: ` ssl verify ${asked} alpn h2,http/1.1` }[protocol];
   return `${spoken}${weight === undefined ? '' : ` weight ${weight}`}${watchOptions(server)}`;
 }
 
-/** By path. `generation`: by which one knows that the process has read it. */
+/**
+ * Returns the contents of all HAProxy files, keyed by path. `generation` is embedded in the configuration, so
+ * that the driver can detect when HAProxy has loaded it.
+ */
 export function filesFor(
   routes: Routes,
   { place, generation, ownCertificate }: { place: Place; generation: string; ownCertificate: string },
@@ -59,9 +69,10 @@ export function filesFor(
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
-    // While nobody knows who signs for services, none is trusted.
+    // Until the service CA is known, use the proxy's self-signed certificate as the CA, so that no backend is
+    // trusted.
     [paths.serviceAuthority, serviceAuthority ?? ownCertificate],
-    // The first answers who asks for a name that no other has.
+    // The first entry is the default certificate, served when no other matches the SNI name.
     [paths.certificates, `${usual ? paths.certificateOf(usual) : paths.ownCertificate}\n${list.join('')}`],
     [
       paths.configuration,
@@ -75,12 +86,17 @@ export function filesFor(
   ]);
 }
 
-/** `nameOf`: under which name the running process knows a backend. */
+/**
+ * Returns the entries of the plans map. `nameOf` maps a backend to its name in the running HAProxy process.
+ */
 export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => string): Map<string, string> {
   return new Map([...plans].map(([name, plan]) => [name, planText(plan, nameOf)]));
 }
 
-/** What the maps of paths say. `nameOf`: as above. */
+/**
+ * Returns the entries of the exact-path and prefix maps. `nameOf` maps a backend to its name in the running
+ * HAProxy process.
+ */
 export function placeTexts(
   { exact, prefixes, rules }: Routes,
   nameOf = (backend: string): string => backend,
@@ -92,10 +108,14 @@ export function placeTexts(
   return { exact: texts(exact, '='), prefixes: texts(prefixes, '') };
 }
 
-/** What a plan says of the time that a backend has. */
+/** The directive that applies a route rule's backend timeout. */
 const patience = '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
 
-/** Unless a rule asks for it, only what changes nothing is sent twice. A request can be if all of it is in one buffer when it leaves. */
+/**
+ * Returns a backend's timeout and retry directives. Only safe methods (GET, HEAD, OPTIONS) are retried unless
+ * the rule configures retries. HAProxy can retry a request only if it was fully buffered before being
+ * forwarded.
+ */
 function forRequests(retry?: Retry): string {
   if (!retry) return `${patience}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
   const { attempts, codes, afterSilence } = retry;
@@ -105,7 +125,7 @@ function forRequests(retry?: Retry): string {
 `;
 }
 
-/** How names of backends end that get whole connections. */
+/** The name suffix of backends that forward raw TCP connections. */
 export const connectionsOnly = ':tcp';
 
 function backendsText(backends: Routes['backends'], retries: Routes['retries'], paths: Paths): string {
@@ -119,7 +139,8 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
     ...wanted,
     ...spareBackends.map((name) => `backend ${name}\n${forRequests()}`),
     `backend ${unavailable}\n`,
-    // A running process takes no file that it has not read at its start.
+    // This unused backend loads the service CA file at startup, because servers added at runtime can only use
+    // files that are already loaded.
     `backend trust\n  server none 127.0.0.1:1 disabled ssl verify required ca-file ${paths.serviceAuthority}\n`,
     `backend ${refused}\n  mode tcp\n`,
     `backend ${broken}\n  http-request return status 500 content-type text/plain string "the rule for this path names no service that there is\\n"\n`,
@@ -128,8 +149,11 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
 }
 
 /**
- * `noreuseport`: with SO_REUSEPORT, any process of the node's root, such as a task without an image, could listen on the same port and
- * receive the requests of all namespaces. Reloads do not need it, as new workers inherit the listening sockets.
+ * Returns the global and defaults sections.
+ *
+ * `noreuseport` is set because, with SO_REUSEPORT, any root process on the node (such as a task without an
+ * image) could listen on the same port and receive the requests of all namespaces. Reloads do not need
+ * SO_REUSEPORT, because new workers inherit the listening sockets.
  */
 const settings = (place: Place, generation: string, paths = pathsIn(place)): string => `global
   description ${generation}

@@ -1,4 +1,7 @@
-/** Talks to HAProxy over its sockets: one connection for each group of commands, which it ends. */
+/**
+ * Sends commands to HAProxy's control sockets. Each batch of commands uses its own connection, which HAProxy
+ * closes after responding.
+ */
 import { createConnection } from 'node:net';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -6,10 +9,13 @@ import type { Clock } from '../../../lib/clock.ts';
 export type Ask = (socket: string, command: string) => Promise<string>;
 
 const timeoutMs = 10_000;
-/** HAProxy reads a line into a buffer of 16 KiB. */
+/** Keeps a command line well within HAProxy's 16 KiB buffer. */
 const maxLineBytes = 12_000;
 
-/** What it answers. Throws ApiError ServiceUnavailable when nobody listens or answers. */
+/**
+ * Returns a function that sends a command and returns HAProxy's response. That function throws ApiError
+ * ServiceUnavailable if the connection fails or times out.
+ */
 export function askWith(clock: Clock): Ask {
   return (path, command) =>
     new Promise((resolve, reject) => {
@@ -19,7 +25,7 @@ export function askWith(clock: Clock): Ask {
         socket.destroy();
         reject(new ApiError('ServiceUnavailable', `HAProxy at ${path}: ${why}`));
       };
-      const timer = clock.after(timeoutMs, () => fail('no answer'));
+      const timer = clock.after(timeoutMs, () => fail('timed out waiting for a response'));
       socket.on('error', ({ message }) => fail(message));
       socket.on('data', (part) => parts.push(part));
       socket.on('close', () => {
@@ -30,7 +36,7 @@ export function askWith(clock: Clock): Ask {
     });
 }
 
-/** As few lines as there can be; what brings a text with it has one of its own. */
+/** Joins commands into as few lines as possible. A command with a payload (`<<`) gets its own line. */
 export function linesOf(commands: readonly string[]): string[] {
   const lines: string[] = [];
   let open: string | undefined;
@@ -49,7 +55,7 @@ export function linesOf(commands: readonly string[]): string[] {
 const wellDone =
   /^(New server registered\.|Server deleted\.|New empty certificate store .*|Transaction (created|updated) for certificate .*|Committing .*|Inserting certificate .*|Success!|\.*)$/;
 
-/** The first line that says that something was not done. */
+/** Returns the first line of HAProxy's response that is not a known success message. */
 export function complaintIn(answer: string): string | undefined {
   return answer.split('\n').find((line) => !wellDone.test(line.trim()));
 }

@@ -1,8 +1,9 @@
 /**
- * What to tell a running HAProxy so that it does what the routes say, or that it has to read its files anew. Pure.
+ * Computes the socket commands that update a running HAProxy to the desired routes, or decides that a reload
+ * is needed. Pure functions.
  *
- * A new backend takes a spare one, under whose name the process knows it until the next reload. Servers that leave get no new
- * requests and stay for those they have; they are removed later (`leaving`).
+ * A new backend is assigned to a spare backend, and uses the spare's name until the next reload. A removed
+ * server gets no new requests but finishes its in-flight ones, and is deleted later (see `leaving`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
@@ -10,12 +11,12 @@ import { certificateLines, connectionsOnly, placeTexts, planTexts, serverOptions
 import type { Paths } from './place.ts';
 import { isWatched } from './watched-servers.ts';
 
-/** What the process has. */
+/** The state of the running HAProxy process. */
 export interface Running extends Routes {
-  /** Backend → the spare one that it has. */
+  /** Maps a backend to the spare backend that it is using. */
   aliases: ReadonlyMap<string, string>;
   spares: readonly string[];
-  /** `backend/server` that gets nothing new. */
+  /** The servers that are draining, keyed by `backend/server`. */
   leaving: ReadonlyMap<string, Server>;
 }
 
@@ -24,17 +25,20 @@ export interface Changes {
   next: Running;
 }
 
-/** What servers in the files have by default, and those added later only when told: without it, each request connects anew. */
+/**
+ * Enables connection pooling. Servers in the configuration file have it by default, but servers added at
+ * runtime would otherwise open a connection per request.
+ */
 const keepsConnections = ' pool-max-conn -1 pool-purge-delay 5s';
 
-/** More than this takes longer than a reload. */
+/** Above this number of commands, a reload is faster. */
 const maxCommands = 1_000;
 
 export function freshlyRead(routes: Routes, spares: readonly string[]): Running {
   return { ...routes, aliases: new Map(), spares, leaving: new Map() };
 }
 
-/** Undefined: only a reload does it. */
+/** Returns the commands to send and the resulting state, or undefined if the change requires a reload. */
 export function decideChanges(running: Running, routes: Routes, paths: Paths): Changes | undefined {
   if (!isDeepStrictEqual(running.ports, routes.ports)) return undefined;
   if (running.serviceAuthority !== routes.serviceAuthority) return undefined;
@@ -56,7 +60,10 @@ export function decideChanges(running: Running, routes: Routes, paths: Paths): C
 
 type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
 
-/** What is named comes before what names it: a host is known once its paths are. */
+/**
+ * Returns the maps in dependency order, so that an entry exists before another refers to it. For example, a
+ * host is added after its paths.
+ */
 function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Paths): FileMap[] {
   const nameOf = (target: string): string => aliases.get(target) ?? target;
   const { exact, prefixes } = placeTexts(routes, nameOf);
@@ -80,7 +87,7 @@ function backendCommands(
     [...running.spares],
   ];
   const commands: string[] = [];
-  // One that nobody wants any more keeps its place, without servers: it may be wanted again.
+  // A backend that is no longer used stays, without servers, because it may be needed again.
   const backends = new Map(
     [...running.backends.keys()].map((name) => [
       name,
@@ -90,7 +97,7 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // Spare ones know HTTP alone, and the usual way to try again.
+      // Spare backends support only HTTP with the default retry policy.
       if (spare === undefined || name.endsWith(connectionsOnly) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);
@@ -106,7 +113,10 @@ function backendCommands(
   return { commands, next: { aliases, spares, leaving, backends } };
 }
 
-/** New servers come before others go. */
+/**
+ * Returns the commands that update a backend's servers, or undefined if a reload is needed. New servers are
+ * added before old ones are drained.
+ */
 function serverCommands(
   backend: string,
   {
@@ -157,7 +167,8 @@ function mapCommands(
   known: ReadonlyMap<string, string>,
   wanted: ReadonlyMap<string, string>,
 ): { set: string[]; gone: string[] } {
-  // Semicolons part commands; everything else that means something there is no part of a checked path.
+  // Escape semicolons, which separate commands. A validated path contains no other character that is special
+  // on the socket.
   const word = (key: string): string => key.replaceAll(';', '\\;');
   const set = [...wanted].flatMap(([key, value]) => {
     if (known.get(key) === value) return [];
@@ -167,7 +178,10 @@ function mapCommands(
   return { set, gone: gone.map((key) => `del map ${file} ${word(key)}`) };
 }
 
-/** New certificates are added, and others under the same names exchanged; what goes, or gets other names, goes with a reload. */
+/**
+ * Returns the commands that add new certificates and replace changed ones. Returns undefined if a certificate
+ * is removed or its hosts change, which requires a reload.
+ */
 function certificateCommands(
   known: ReadonlyMap<string, Certificate>,
   wanted: ReadonlyMap<string, Certificate>,

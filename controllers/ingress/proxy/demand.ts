@@ -1,6 +1,7 @@
 /**
- * Keeps jobs awake that may have no tasks while requests go to them. The proxy talks to their tasks and not to the address of their
- * service, so no agent sees these requests (nodeagent/network/demand.ts): what HAProxy counts is told instead.
+ * Prevents jobs that can scale to zero from doing so while they receive ingress traffic. The proxy connects
+ * to tasks directly instead of through the Service address, so node agents do not see these requests (see
+ * nodeagent/network/demand.ts). This module reports demand from HAProxy's counters instead.
  */
 import { Job, type Service } from '../../../api/kinds/resources.ts';
 import { wokenJobs } from '../../../api/kinds/services/service-labels.ts';
@@ -13,20 +14,20 @@ import type { Driver } from './driver.ts';
 export interface DemandOptions {
   client: Pick<Client, 'raw'>;
   driver: Pick<Driver, 'backends' | 'requests'>;
-  /** By `namespace/name`. */
+  /** Returns the Service with this `namespace/name` key. */
   service(key: string): Service | undefined;
 }
 
 export class Demand {
   readonly #options: DemandOptions;
-  /** By backend, at the last look. */
+  /** The total request count of each backend at the last poll. */
   #totals: ReadonlyMap<string, number> = new Map();
 
   constructor(options: DemandOptions) {
     this.#options = options;
   }
 
-  /** Tells of the jobs that have had requests since the last look, or have open ones. */
+  /** Reports demand for the jobs that have open requests, or have received requests since the last poll. */
   async look(): Promise<void> {
     const { driver } = this.#options;
     if (!driver.backends.some((backend) => this.#jobsOf(backend).length > 0)) return;
@@ -38,14 +39,14 @@ export class Demand {
     this.#totals = new Map(requests.map(([backend, { total }]) => [backend, total]));
   }
 
-  /** The name of a backend begins with those of its service. */
+  /** Returns the scale-to-zero jobs behind a backend. A backend's name starts with `namespace:service`. */
   #jobsOf(backend: string): string[] {
     const [namespace, name] = backend.split(':');
     const service = this.#options.service(`${namespace}/${name}`);
     return service ? wokenJobs(service.metadata) : [];
   }
 
-  /** Of a job that is gone nothing is to be said. */
+  /** Reports demand for one job. A deleted job is ignored. */
   async #tell(job: string): Promise<void> {
     try {
       await this.#options.client.raw(objectPath(Job, splitKey(job), 'demand'), { method: 'POST', body: {} });

@@ -1,8 +1,9 @@
 /**
- * Brings HAProxy to what the routes say: through its socket where that is enough, else by a reload, in which new processes take
- * over the listening sockets and the old ones finish what they have.
+ * Applies the desired routes to HAProxy. Uses the control socket where possible. Otherwise it reloads
+ * HAProxy: new processes take over the listening sockets while the old ones finish their requests.
  *
- * Invariant: the files always say what is wanted, so that a HAProxy which starts by itself is right from its first request.
+ * Invariant: the files on disk always reflect the desired routes, so an HAProxy that restarts on its own
+ * routes correctly from its first request.
  */
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,28 +22,37 @@ export interface DriverOptions {
   ask: Ask;
   clock: Clock;
   logger: Logger;
-  /** PEM of a certificate and its key, for names that have none. */
+  /** The fallback certificate and key (PEM) for hosts that have no certificate. */
   ownCertificate: string;
 }
 
-/** Of a backend; for TCP, its connections. */
+/** The request counts of a backend. For a TCP backend, these count connections. */
 export interface Requests {
   open: number;
-  /** Since the last reload. */
+  /** The number of requests since the last reload. */
   total: number;
 }
 
 const reloadTimeoutMs = 30_000;
-/** A master that is just starting a worker forgets that it was asked for another. */
+/**
+ * How often to repeat the reload command. The HAProxy master drops a reload request that arrives while it is
+ * starting a worker.
+ */
 const askAgainMs = 5_000;
-/** In a map, of a process that has been told something since it read its files. */
+/**
+ * A marker that is added to the hosts map at runtime only. If it is missing, HAProxy has restarted since the
+ * driver's last reload.
+ */
 const mark = '=told';
 
 export class Driver {
   readonly #options: DriverOptions;
   readonly #paths: Paths;
   readonly #written = new Map<string, string>();
-  /** Tells its routes from those of a program before it, which the same HAProxy may have. */
+  /**
+   * Makes this driver's generation IDs differ from those of a previous driver, whose routes HAProxy may still
+   * be running.
+   */
   readonly #startedMs: number;
   #running: Running | undefined;
   #reloads = 0;
@@ -53,19 +63,22 @@ export class Driver {
     this.#startedMs = options.clock.now();
   }
 
-  /** Whether some service is known under the name of a spare backend, which only a reload ends. */
+  /** Whether any Service is using a spare backend. Only a reload gives it a backend under its own name. */
   get isMakeshift(): boolean {
     return (this.#running?.aliases.size ?? 0) > 0;
   }
 
-  /** Those of the routes that HAProxy has now. */
+  /** The names of the backends that HAProxy is currently running. */
   get backends(): string[] {
     return [...(this.#running?.backends.keys() ?? [])];
   }
 
-  /** By backend. Throws ApiError ServiceUnavailable when HAProxy does not answer. */
+  /**
+   * Returns the request counts of each backend. Throws ApiError ServiceUnavailable if HAProxy does not
+   * respond.
+   */
   async requests(): Promise<Map<string, Requests>> {
-    // Of all proxies, the rows of backends.
+    // The arguments select the backend rows (2) of all HAProxy proxies (-1).
     const table = await this.#options.ask(this.#paths.worker, 'show stat -1 2 -1');
     const counted = new Map<string, Requests>();
     for (const row of table.split('\n')) {
@@ -80,7 +93,10 @@ export class Driver {
     );
   }
 
-  /** Throws ApiError ServiceUnavailable when HAProxy does not answer, or not as it should: try again. */
+  /**
+   * Applies the routes; `tidily` forces a reload. Throws ApiError ServiceUnavailable if HAProxy does not
+   * respond or fails to load them, in which case the caller should retry.
+   */
   async apply(wanted: Routes, { tidily = false } = {}): Promise<void> {
     const routes = withStandbys(wanted);
     const changes = this.#running && !tidily && decideChanges(this.#running, routes, this.#paths);
@@ -97,7 +113,7 @@ export class Driver {
     await this.#removeOldKeys(routes);
   }
 
-  /** Removes servers that have no requests left. */
+  /** Deletes the draining servers that have finished their requests. */
   async removeLeft(): Promise<void> {
     const { leaving } = this.#running ?? {};
     if (!this.#running || !leaving?.size) return;
@@ -123,7 +139,10 @@ export class Driver {
     }
   }
 
-  /** Also those that a program before this one has written. */
+  /**
+   * Deletes the certificate files that are no longer used, including those that a previous driver process
+   * wrote.
+   */
   async #removeOldKeys({ certificates }: Routes): Promise<void> {
     const { directory } = this.#options.place;
     const wanted = new Set([...certificates.keys()].map(this.#paths.certificateOf));
@@ -135,7 +154,10 @@ export class Driver {
     }
   }
 
-  /** False when the process is another than the one that is known, or something was not done: it has to read the files. */
+  /**
+   * Sends the commands to HAProxy. Returns false if a reload is needed, because HAProxy has restarted or
+   * rejected a command.
+   */
   async #tell(commands: readonly string[]): Promise<boolean> {
     if (commands.length === 0) return true;
     const { ask, logger } = this.#options;
@@ -144,7 +166,7 @@ export class Driver {
     for (const line of linesOf(commands)) {
       const complaint = complaintIn(await ask(this.#paths.worker, line));
       if (complaint === undefined) continue;
-      logger.warn({ complaint }, 'HAProxy did not do as told, and is reloaded');
+      logger.warn({ complaint }, 'HAProxy rejected a runtime command; reloading it instead');
       return false;
     }
     return true;
@@ -162,13 +184,13 @@ export class Driver {
     while (!(await isRead())) {
       if (clock.monotonicMs() - askedMs > askAgainMs) {
         askedMs = clock.monotonicMs();
-        // One that has not started yet reads the files when it does.
+        // Ignore errors: an HAProxy that has not started yet will read the files when it starts.
         await ask(this.#paths.master, 'reload').catch(() => {});
       }
       if (clock.monotonicMs() > deadlineMs)
         throw new ApiError(
           'ServiceUnavailable',
-          'HAProxy does not start with these routes: its own log says why',
+          "HAProxy did not load the new configuration in time; see the proxy container's log for the cause",
         );
       await sleep(clock, 20);
     }

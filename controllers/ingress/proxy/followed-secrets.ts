@@ -1,6 +1,6 @@
 /**
- * The Secrets that Ingresses name, read one by one: the proxies may read no others, and so can watch none. They are read anew in
- * turns, more often while one is missing: people write the Ingress first.
+ * Polls the Secrets that Ingresses reference. The proxies may read only these Secrets, so they cannot use a
+ * watch. Polling is faster while a Secret is missing, because users often create the Ingress first.
  */
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
@@ -11,7 +11,7 @@ import { Loop } from '../../../lib/loop.ts';
 
 const missingPauseMs = 1_000;
 const usualPauseMs = 10_000;
-/** With many, twenty a second. */
+/** With many Secrets, this limits polling to about twenty reads per second. */
 const pauseForEachMs = 50;
 
 export class FollowedSecrets {
@@ -29,7 +29,7 @@ export class FollowedSecrets {
     this.#client = client;
     this.#onChange = onChange;
     this.#loop = new Loop({
-      name: 'secrets of ingresses',
+      name: 'ingress secret polling',
       step: () => this.#readAll(),
       intervalMs: usualPauseMs,
       ...rest,
@@ -48,7 +48,7 @@ export class FollowedSecrets {
     return this.#known.get(key);
   }
 
-  /** Resolves when those that are new were read. */
+  /** Sets the Secrets to poll. Resolves once the newly added ones have been read. */
   async want(keys: readonly string[]): Promise<void> {
     this.#wanted = new Set(keys);
     for (const key of this.#known.keys()) if (!this.#wanted.has(key)) this.#known.delete(key);
@@ -65,11 +65,12 @@ export class FollowedSecrets {
     return Math.max(isMissing ? missingPauseMs : usualPauseMs, this.#wanted.size * pauseForEachMs);
   }
 
-  /** Whether it is another than before. What cannot be read now stays as it was. */
+  /** Reads a Secret and returns whether it changed. If the read fails, the previous value is retained. */
   async #read(key: string): Promise<boolean> {
     const [namespace = '', name = ''] = key.split('/');
     const old = this.#known.get(key);
-    // One that is forbidden is named by an Ingress all the same: that API server has not heard of it yet.
+    // Forbidden is temporary too: an Ingress references the Secret, but this API server has not observed that
+    // Ingress yet.
     const secret = await this.#client
       .get(Secret, { namespace, name })
       .catch((error: unknown) => (hasReason(error, 'NotFound') ? undefined : old));

@@ -1,4 +1,7 @@
-/** Follows the objects, and has the driver do what they say: shortly after the first change, in one step with those after it. */
+/**
+ * Watches the routing objects and applies them to HAProxy through the driver. Changes that arrive close
+ * together are applied in one batch.
+ */
 import { serviceAuthority } from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
@@ -15,14 +18,14 @@ import { Demand } from './demand.ts';
 import type { Driver } from './driver.ts';
 import { FollowedSecrets } from './followed-secrets.ts';
 
-/** What all routes lead to. */
+/** Looks up the Services, Secrets and EndpointSlices that routes reference. */
 export interface Backends {
   service(key: string): Service | undefined;
   secret(key: string): Secret | undefined;
   slices(key: string): readonly EndpointSlice[];
 }
 
-/** An informer, of whatever kind. */
+/** The part of an informer that does not depend on the object kind. */
 interface Informed {
   onChange(handler: (change: Change<KubeObject>) => void): unknown;
   start(): void;
@@ -30,10 +33,10 @@ interface Informed {
   stop(): Promise<unknown>;
 }
 
-/** The objects that say what is served: Ingresses, or a Gateway and its routes. */
+/** The source of the routes: either all Ingresses, or one Gateway and its routes. */
 export interface RouteSource {
   informers: readonly Informed[];
-  /** `namespace/name` of those that are to be read. */
+  /** Returns the `namespace/name` of each Secret that the routes need. */
   secrets(): readonly string[];
   routes(backends: Backends): Routes;
 }
@@ -48,12 +51,14 @@ export interface FollowerOptions {
   source: RouteSource;
 }
 
-/** Changes of one `apply` come together. */
+/** A short delay, so that the objects of one `gantry apply` are handled in one batch. */
 const gatherMs = 20;
 const tidyMs = 5_000;
-/** Well below the shortest `idleAfter` of a job. */
+/** How often demand is reported. Must be well below the shortest `idleAfter` that a job can have. */
 const demandMs = 3_000;
-/** Services keep the name of a spare backend so long at most, in logs and metrics. */
+/**
+ * How long a Service may appear under a spare backend's name in logs and metrics before a reload is forced.
+ */
 const makeshiftMs = 30_000;
 
 export class Follower {
@@ -103,7 +108,7 @@ export class Follower {
     for (const informer of this.#informers) informer.onChange((change) => isOnlyReport(change) || wake());
   }
 
-  /** Resolves when what is there is known; the first routes follow at once. */
+  /** Resolves once the informers have synced. The initial routes are applied right afterwards. */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
     await Promise.all(this.#informers.map((informer) => informer.whenSynced()));
@@ -118,14 +123,17 @@ export class Follower {
     await Promise.all(this.#informers.map((informer) => informer.stop()));
   }
 
-  /** By which servers are verified, if any are. It comes with the first certificate that it signs, and may be followed by another. */
+  /**
+   * Returns the service CA certificate, fetching it if any backend uses verified TLS. It is fetched every
+   * time, because the CA is created only with its first certificate and may be rotated.
+   */
   async #authorityFor({ backends }: Routes): Promise<string | undefined> {
     const isVerified = [...backends.values()].some((servers) =>
       [...servers.values()].some(({ verified }) => verified !== undefined),
     );
     if (!isVerified) return this.#authority;
     const { client } = this.#options;
-    // Without an answer, it is the one that is known.
+    // If the read fails, keep using the last known CA.
     const record = await client.get(ConfigMap, serviceAuthority).catch(() => undefined);
     this.#authority = record?.data?.['ca.crt'] ?? this.#authority;
     if (this.#authority === undefined) this.#isChanged = true;

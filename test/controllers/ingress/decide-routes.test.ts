@@ -211,7 +211,7 @@ describe('a backend', () => {
     [
       'has no task',
       { 'default/web': [service('web'), slice({})] },
-      'no task of Service web is ready: requests get 503',
+      'Service web has no ready endpoints: requests get 503',
     ],
   ])('whose service %s gives 503, and the Ingress says so', (_what, found, message) => {
     const objects = world([ingress('i', { 'a.example': 'web' })], { services: found as never });
@@ -290,7 +290,7 @@ describe('TLS', () => {
   it.each([
     ['is missing', undefined, 'does not exist'],
     ['has a short key', weak, 'has a key that is too short, or a signature that is too weak'],
-    ['has another key', mixed, 'has a key that is not that of its certificate'],
+    ['has another key', mixed, 'has a private key that does not match its certificate'],
     [
       'has nonsense',
       { data: { 'tls.crt': 'eA==', 'tls.key': 'eA==' } } as never,
@@ -302,7 +302,7 @@ describe('TLS', () => {
       secrets: secret ? { 'default/shop': secret } : {},
     });
     expect(problemsOf(objects)).toEqual({
-      'default/a': [`Secret shop ${why}: TLS gets a self-signed certificate`],
+      'default/a': [`Secret shop ${why}; a self-signed certificate is served instead`],
     });
     expect(decideRoutes(objects).routes.prefixes.size).toBe(1);
   });
