@@ -9,8 +9,8 @@ import { lstat, mkdir, open, rm, symlink } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ApiError } from '../../api/meta/api-error.ts';
-import { readTar, type TarEntry } from './tar-reader.ts';
+import { type ArchiveEntry, ArchiveError } from './entry.ts';
+import { readTar } from './tar-reader.ts';
 
 export interface ExtractOptions {
   /** The entry of this name and all below it are unpacked, under another name. */
@@ -23,14 +23,14 @@ export interface ExtractOptions {
   onCount?: (count: number) => void;
 }
 
-/** Gives the number of entries unpacked. Throws ApiError BadRequest for an archive that would escape. */
+/** Gives the number of entries unpacked. Throws ArchiveError for an archive that would escape. */
 export function extractTar(archive: AsyncIterable<Buffer>, options: ExtractOptions): Promise<number> {
   return extractEntries(readTar(archive), options);
 }
 
 /** The same for what other archives hold. */
 export async function extractEntries(
-  entries: AsyncIterable<TarEntry>,
+  entries: AsyncIterable<ArchiveEntry>,
   { from, to, onSkip, onCount }: ExtractOptions,
 ): Promise<number> {
   let count = 0;
@@ -70,18 +70,18 @@ function ignoreExisting(error: NodeJS.ErrnoException): void {
 }
 
 async function unpack(
-  entry: TarEntry,
+  entry: ArchiveEntry,
   { path, target, onSkip }: { path: string; target: string; onSkip: (message: string) => void },
 ): Promise<boolean> {
   switch (entry.type) {
-    case '0':
-    case '7':
+    case 'file':
+    case 'contiguous-file':
       await writeFile(entry, target);
       return true;
-    case '5':
+    case 'directory':
       await makeDirectory(target);
       return true;
-    case '2':
+    case 'symlink':
       if (leadsOut(entry.linkPath, path)) {
         // Asked for by its own name, it is all there is.
         if (path === '') throw escapes(entry.path);
@@ -102,7 +102,7 @@ async function makeDirectory(target: string): Promise<void> {
 }
 
 /** A file or link that is there is replaced, never written through. */
-async function writeFile(entry: TarEntry, target: string): Promise<void> {
+async function writeFile(entry: ArchiveEntry, target: string): Promise<void> {
   await mkdir(dirname(target), { recursive: true });
   await removeOld(target);
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
@@ -121,10 +121,10 @@ function leadsOut(linkPath: string, path: string): boolean {
 
 async function removeOld(target: string): Promise<void> {
   const old = await lstat(target).catch(() => undefined);
-  if (old?.isDirectory()) throw new ApiError('Conflict', `${target} is a directory`);
+  if (old?.isDirectory()) throw new ArchiveError(`${target} is a directory`);
   if (old) await rm(target);
 }
 
-function escapes(path: string): ApiError {
-  return new ApiError('BadRequest', `the archive would write outside its target: ${JSON.stringify(path)}`);
+function escapes(path: string): ArchiveError {
+  return new ArchiveError(`the archive would write outside its target: ${JSON.stringify(path)}`);
 }

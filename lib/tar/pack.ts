@@ -1,42 +1,48 @@
-/** Packs a file or directory of this machine into a tar archive, entry by entry, as it is read. */
+/** Packs a local file or directory into a tar archive, as a stream. */
 import { createReadStream } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ApiError } from '../../api/meta/api-error.ts';
-import { blockBytes, encodeHeader, paddingOf } from './tar-header.ts';
+import { pipeline } from 'node:stream/promises';
+import { type Header, type Pack, pack } from 'tar-stream';
+import { ArchiveError } from './entry.ts';
 
-/** `source` becomes the entry `name`. What is neither file, directory nor link is told to `onSkip`. */
-export async function* packTar(
-  source: string,
-  name: string,
-  onSkip: (message: string) => void,
-): AsyncGenerator<Buffer> {
-  yield* entryOf(source, name, onSkip);
-  yield Buffer.alloc(2 * blockBytes);
+type OnSkip = (message: string) => void;
+
+/** `source` becomes the entry `name`. Anything but files, directories and symbolic links is reported to `onSkip`. */
+export async function* packTar(source: string, name: string, onSkip: OnSkip): AsyncGenerator<Buffer> {
+  const archive = pack();
+  addTree(archive, source, name, onSkip).then(
+    () => archive.finalize(),
+    (error: Error) => archive.destroy(error),
+  );
+  yield* archive as AsyncIterable<Buffer>;
 }
 
-async function* entryOf(
-  source: string,
-  path: string,
-  onSkip: (message: string) => void,
-): AsyncGenerator<Buffer> {
-  const state = await lstat(source);
-  const header = { path, mode: state.mode & 0o777, size: 0, mtime: state.mtimeMs / 1000, linkPath: '' };
-  if (state.isDirectory()) {
-    yield encodeHeader({ ...header, path: `${path}/`, type: '5' });
-    for (const name of (await readdir(source)).sort())
-      yield* entryOf(join(source, name), `${path}/${name}`, onSkip);
-  } else if (state.isSymbolicLink()) {
-    yield encodeHeader({ ...header, type: '2', linkPath: await readlink(source) });
-  } else if (state.isFile()) {
-    yield encodeHeader({ ...header, type: '0', size: state.size });
-    yield* bodyOf(source, state.size);
+async function addTree(archive: Pack, source: string, name: string, onSkip: OnSkip): Promise<void> {
+  const stats = await lstat(source);
+  // The file type bits stay, because tar-stream replaces a mode of 0 with its default.
+  const header = { name, mode: stats.mode & ~0o7000, mtime: new Date(Math.max(0, stats.mtimeMs)) };
+  if (stats.isDirectory()) {
+    await addHeader(archive, { ...header, name: `${name}/`, type: 'directory' });
+    for (const child of (await readdir(source)).sort())
+      await addTree(archive, join(source, child), `${name}/${child}`, onSkip);
+  } else if (stats.isSymbolicLink()) {
+    await addHeader(archive, { ...header, type: 'symlink', linkname: await readlink(source) });
+  } else if (stats.isFile()) {
+    const entry = archive.entry({ ...header, type: 'file', size: stats.size });
+    await pipeline(bodyOf(source, stats.size), entry as unknown as NodeJS.WritableStream);
   } else {
     onSkip(`left out ${source}: neither a file, a directory nor a symbolic link`);
   }
 }
 
-/** Exactly as many bytes as the header promised, also of a file that grows. */
+function addHeader(archive: Pack, header: Partial<Header> & { name: string }): Promise<void> {
+  return new Promise((resolve, reject) => {
+    archive.entry(header, (error) => (error ? reject(error) : resolve())).on('error', reject);
+  });
+}
+
+/** Yields exactly the size given in the header, even if the file grows. */
 async function* bodyOf(source: string, size: number): AsyncGenerator<Buffer> {
   if (size === 0) return;
   let sent = 0;
@@ -44,6 +50,5 @@ async function* bodyOf(source: string, size: number): AsyncGenerator<Buffer> {
     sent += chunk.length;
     yield chunk;
   }
-  if (sent < size) throw new ApiError('Conflict', `${source} became shorter while it was read`);
-  yield Buffer.alloc(paddingOf(size));
+  if (sent < size) throw new ArchiveError(`${source} became shorter while it was read`);
 }

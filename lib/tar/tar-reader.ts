@@ -1,112 +1,91 @@
 /**
- * Reads a tar archive from bytes as they come: one entry after the other, its body as a stream.
+ * Reads an untrusted tar archive as a stream of entries, in bounded memory.
  *
- * Invariant: memory is bounded, whatever the archive says of itself.
+ * Image layers are checked with this reader but unpacked by another program. Constructs that tar-stream reads
+ * differently from other implementations could hide an entry from that check, so they are rejected.
  */
-import { ApiError } from '../../api/meta/api-error.ts';
-import { blockBytes, decodeHeader, decodePax, paddingOf, type TarHeader } from './tar-header.ts';
+import { Readable } from 'node:stream';
+import { type Extract, extract, type Header } from 'tar-stream';
+import { messageOf } from '../errors.ts';
+import { type ArchiveEntry, ArchiveError } from './entry.ts';
 
-export interface TarEntry extends TarHeader {
-  /** May be left unread. */
-  body(): AsyncGenerator<Buffer>;
-}
+const blockBytes = 512;
+const maxNameBytes = 64 * 1024;
+const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-device', 'block-device', 'fifo'];
 
-const maxRecordBytes = 64 * 1024;
+/** Throws ArchiveError for a malformed or truncated archive. Errors of `source` are passed on unchanged. */
+export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<ArchiveEntry> {
+  // The option is missing from the typings. It admits the V7 format, whose headers have no magic.
+  const parser = extract({ allowUnknownFormat: true } as object);
+  const input = Readable.from(source);
+  let received = 0;
+  let lastBodyEnd: number | undefined;
+  input.on('data', (chunk: Buffer) => {
+    received += chunk.length;
+  });
+  input.on('error', (error) => parser.destroy(error));
+  input.pipe(parser as unknown as NodeJS.WritableStream);
 
-/** Throws ApiError BadRequest for an archive that is broken or cut off. */
-export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
-  const bytes = new ByteReader(source);
-  let extended: Partial<TarHeader> = {};
-  for (;;) {
-    const first = await bytes.take(blockBytes);
-    const plain = first && decodeHeader(first);
-    if (!plain) {
-      await bytes.discardAll();
-      return;
+  async function* bodyOf(stream: AsyncIterable<unknown>): AsyncGenerator<Buffer> {
+    try {
+      yield* stream as AsyncIterable<Buffer>;
+    } catch {
+      throw input.errored ?? truncated();
     }
-    if ('xgLK'.includes(plain.type)) {
-      extended = { ...extended, ...(await recordsOf(plain, bytes)) };
-      continue;
+  }
+
+  try {
+    for await (const stream of parser) {
+      const { header, offset } = stream;
+      checkHeader(header, offset, parser);
+      // A directory has no body, whatever its size field says.
+      const size = header.type === 'directory' ? 0 : header.size;
+      lastBodyEnd = offset + blockBytes + size;
+      const { name: path, linkname, mode } = header;
+      yield {
+        path,
+        type: typeOf(header),
+        mode: mode & 0o777,
+        size,
+        linkPath: linkname ?? '',
+        body: () => bodyOf(stream),
+      };
+      stream.resume();
     }
-    const header = { ...plain, ...extended };
-    extended = {};
-    // Links and directories have no body, whatever their size says.
-    let left = '07S'.includes(header.type) ? header.size : 0;
-    const padding = paddingOf(left);
-    const body = async function* (): AsyncGenerator<Buffer> {
-      while (left > 0) {
-        const chunk = await bytes.some(left);
-        left -= chunk.length;
-        yield chunk;
-      }
-    };
-    yield { ...header, body };
-    while (left > 0) left -= (await bytes.some(left)).length;
-    if (padding > 0) await bytes.take(padding);
-  }
-}
-
-async function recordsOf({ type, size }: TarHeader, bytes: ByteReader): Promise<Partial<TarHeader>> {
-  if (size > maxRecordBytes) throw new ApiError('BadRequest', 'the archive is broken: a name is too long');
-  const body = size === 0 ? Buffer.alloc(0) : ((await bytes.take(size + paddingOf(size))) ?? Buffer.alloc(0));
-  const text = body.subarray(0, size);
-  if (type === 'x') return decodePax(text);
-  if (type === 'L') return { path: text.toString().replace(/\0.*$/s, '') };
-  if (type === 'K') return { linkPath: text.toString().replace(/\0.*$/s, '') };
-  return {};
-}
-
-/** Bytes in the amounts one asks for. */
-class ByteReader {
-  readonly #source: AsyncIterator<Buffer>;
-  #rest: Buffer = Buffer.alloc(0);
-
-  constructor(source: AsyncIterable<Buffer>) {
-    this.#source = source[Symbol.asyncIterator]();
-  }
-
-  /** Exactly so many; undefined at the clean end. */
-  async take(count: number): Promise<Buffer | undefined> {
-    const parts: Buffer[] = [];
-    for (let missing = count; missing > 0; ) {
-      if (!(await this.#fill())) {
-        if (missing === count) return undefined;
-        throw cutOff();
-      }
-      const part = this.#cut(missing);
-      missing -= part.length;
-      parts.push(part);
-    }
-    return Buffer.concat(parts);
-  }
-
-  /** At least one, at most so many. */
-  async some(limit: number): Promise<Buffer> {
-    if (!(await this.#fill())) throw cutOff();
-    return this.#cut(limit);
-  }
-
-  /** Whoever writes the archive may still have padding to write. */
-  async discardAll(): Promise<void> {
-    while (await this.#fill()) this.#rest = Buffer.alloc(0);
-  }
-
-  #cut(limit: number): Buffer {
-    const part = this.#rest.subarray(0, limit);
-    this.#rest = this.#rest.subarray(part.length);
-    return part;
-  }
-
-  async #fill(): Promise<boolean> {
-    while (this.#rest.length === 0) {
-      const { value, done } = await this.#source.next();
-      if (done) return false;
-      this.#rest = value;
-    }
-    return true;
+    if (received % blockBytes !== 0) throw truncated();
+  } catch (error) {
+    if (input.errored || error instanceof ArchiveError) throw error;
+    if (!input.readableEnded || messageOf(error) !== 'Unexpected end of data') throw broken(messageOf(error));
+    // Some image builders omit the padding after the last file.
+    if (received !== lastBodyEnd) throw truncated();
+  } finally {
+    input.destroy();
   }
 }
 
-function cutOff(): ApiError {
-  return new ApiError('BadRequest', 'the archive ends in the middle');
+function checkHeader({ name, linkname, type, size }: Header, offset: number, parser: Extract): void {
+  if (Buffer.byteLength(name + (linkname ?? '')) > maxNameBytes) throw broken('a name is too long');
+  if (!Number.isSafeInteger(size)) throw broken('a size is not a valid number');
+  // After an empty extended header, tar-stream skips too much.
+  if (offset % blockBytes !== 0) throw broken('a header does not start at a block boundary');
+  // tar-stream skips that many bytes, where other implementations read the next header.
+  if (size > 0 && typesWithoutBody.includes(type))
+    throw broken(`${JSON.stringify(name)} is of type ${type}, but has a size`);
+  // Other implementations ignore global records. tar-stream applies them, and has no public way to tell.
+  const global = (parser as { _paxGlobal?: object | null })._paxGlobal ?? {};
+  if (['path', 'linkpath', 'size'].some((key) => key in global))
+    throw broken('a global header sets a path or a size');
+}
+
+function typeOf({ type, pax }: Header): ArchiveEntry['type'] {
+  if (Object.keys(pax ?? {}).some((key) => key.startsWith('GNU.sparse.'))) return 'sparse-file';
+  return type ?? 'unknown';
+}
+
+function broken(problem: string): ArchiveError {
+  return new ArchiveError(`the archive is broken: ${problem}`);
+}
+
+function truncated(): ArchiveError {
+  return new ArchiveError('the archive is truncated');
 }

@@ -1,12 +1,10 @@
 /** Unpacks what was fetched, where its name says that it is packed. Nothing gets out of the directory it is unpacked into. */
 import { createWriteStream } from 'node:fs';
-import { open, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { messageOf } from '../../lib/errors.ts';
-import { extractEntries, extractTar } from '../../lib/tar/extract.ts';
 import { plainBytes } from '../images/compression.ts';
-import { readZip } from './zip-reader.ts';
 
 const tar = /\.(tar|tar\.gz|tgz|tar\.bz2|tbz2|tar\.xz|txz)$/i;
 const zip = /\.zip$/i;
@@ -24,9 +22,14 @@ export async function unpack(
 ): Promise<void> {
   const into = { from: '', to: directory, onSkip };
   try {
-    if (tar.test(name)) await extractTar(plainBytes(path), into);
-    else if (zip.test(name)) await unzip(path, into);
-    else await unpackFile(path, join(directory, basename(name).replace(packedFile, '')));
+    if (tar.test(name)) {
+      const { extractTar } = await import('../../lib/tar/extract.ts');
+      await extractTar(plainBytes(path), into);
+    } else if (zip.test(name)) {
+      const { extractEntries } = await import('../../lib/tar/extract.ts');
+      const { readZip } = await import('../../lib/tar/zip-reader.ts');
+      await extractEntries(readZip(path), into);
+    } else await unpackFile(path, join(directory, basename(name).replace(packedFile, '')));
   } catch (error) {
     throw new Error(`cannot unpack ${name}: ${messageOf(error)}`, { cause: error });
   }
@@ -35,13 +38,4 @@ export async function unpack(
 async function unpackFile(path: string, to: string): Promise<void> {
   await rm(to, { force: true });
   await pipeline(plainBytes(path), createWriteStream(to, { flags: 'wx' }));
-}
-
-async function unzip(path: string, into: Parameters<typeof extractEntries>[1]): Promise<void> {
-  const file = await open(path);
-  try {
-    await extractEntries(readZip(file), into);
-  } finally {
-    await file.close();
-  }
 }

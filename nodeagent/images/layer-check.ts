@@ -7,8 +7,7 @@
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
-import type { TarHeader } from '../../lib/tar/tar-header.ts';
-import { readTar } from '../../lib/tar/tar-reader.ts';
+import { type ArchiveEntry, isFile } from '../../lib/tar/entry.ts';
 import { plainBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 
@@ -27,13 +26,14 @@ export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
   limits: LayerLimits = defaultLimits,
 ): Promise<number> {
+  const { readTar } = await import('../../lib/tar/tar-reader.ts');
   let [bytes, entries] = [0, 0];
   for (const { digest, path } of layers) {
     try {
       for await (const entry of readTar(plainBytes(path))) {
         const problem = entryProblem(entry);
         if (problem !== undefined) throw refused(`${JSON.stringify(entry.path)} ${problem}`);
-        bytes += entryBytes + ('07'.includes(entry.type) ? entry.size : 0);
+        bytes += entryBytes + (isFile(entry) ? entry.size : 0);
         entries++;
         if (bytes > limits.maxBytes) throw refused(`it unpacks to more than ${formatBytes(limits.maxBytes)}`);
         if (entries > limits.maxEntries) throw refused(`it has more than ${limits.maxEntries} files`);
@@ -46,14 +46,14 @@ export async function checkLayers(
   return bytes;
 }
 
-function entryProblem({ path, type, linkPath }: TarHeader): string | undefined {
+function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefined {
   if (leadsUp(path)) return 'leads out of the image';
-  if (type === '1' && leadsUp(linkPath)) return `is a link that leads out of the image, to ${linkPath}`;
-  if (type === '3' || type === '4')
+  if (type === 'link' && leadsUp(linkPath)) return `is a link that leads out of the image, to ${linkPath}`;
+  if (type === 'character-device' || type === 'block-device')
     // What lies in /dev is hidden by the container's own.
     return /^(\.\/)?dev\//.test(path) ? undefined : 'is a device';
-  if (type === 'S') return 'is a file with holes';
-  if (!'012567'.includes(type)) return `is of a kind nobody knows (${JSON.stringify(type)})`;
+  if (type === 'sparse-file') return 'is a sparse file';
+  if (type === 'unknown') return 'is a sparse file or has an unknown type';
   return undefined;
 }
 

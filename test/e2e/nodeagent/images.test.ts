@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { encodeHeader, padded } from '../../../lib/tar/tar-header.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { loadImage } from '../../../nodeagent/images/archives/image-load.ts';
@@ -13,6 +12,7 @@ import { collectImages } from '../../../nodeagent/images/image-collection.ts';
 import { type Descriptor, sha256 } from '../../../nodeagent/images/image-manifest.ts';
 import { blobPath, findImage, listImages, touchImage } from '../../../nodeagent/images/image-store.ts';
 import { mountMapped } from '../../../nodeagent/runtime/oci/id-mapping.ts';
+import { encodeHeader, padded } from '../../kit/tar-blocks.ts';
 
 describe('images on a node', () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-images-'));

@@ -10,16 +10,17 @@ import {
   readlinkSync,
   rmSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { ApiError } from '../../../api/meta/api-error.ts';
+import { ArchiveError } from '../../../lib/tar/entry.ts';
 import { extractTar } from '../../../lib/tar/extract.ts';
 import { packTar } from '../../../lib/tar/pack.ts';
-import { encodeHeader, padded, type TarHeader } from '../../../lib/tar/tar-header.ts';
+import { encodeHeader, padded, type TarHeader } from '../../kit/tar-blocks.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-tar-'));
 let [here, there, count] = ['', '', 0];
@@ -112,6 +113,25 @@ describe('an archive', () => {
     }
   });
 
+  it('passes on an error of its source', async () => {
+    const failure = new Error('connection lost');
+    async function* source(): AsyncGenerator<Buffer> {
+      yield archiveOf({ path: 'x', body: 'hello' }).subarray(0, 514);
+      throw failure;
+    }
+    await expect(extractTar(source(), { from: 'x', to: there, onSkip: silent })).rejects.toBe(failure);
+  });
+
+  it('is not packed from a file that shrinks or is missing', async () => {
+    const file = join(here, 'file');
+    writeFileSync(file, Buffer.alloc(4 << 20));
+    const read = async (): Promise<void> => {
+      for await (const chunk of packTar(here, 'data', silent)) if (chunk.length > 512) truncateSync(file);
+    };
+    await expect(read()).rejects.toThrow('became shorter');
+    await expect(packed(join(here, 'missing'), 'data')).rejects.toThrow('ENOENT');
+  });
+
   it('replaces files and links that are there, and writes through none', async () => {
     const outside = join(here, 'outside');
     writeFileSync(outside, 'mine');
@@ -174,7 +194,7 @@ describe('an archive', () => {
   ])('is refused when a name %s', async (_case, entries) => {
     await expect(
       extractTar(cut(archiveOf(...entries), 512), { from: 'x', to: there, onSkip: silent }),
-    ).rejects.toMatchObject({ reason: 'BadRequest' });
+    ).rejects.toBeInstanceOf(ArchiveError);
     expect(existsSync(join(there, '..', 'evil')) || existsSync('/tmp/evil')).toBe(false);
   });
 
@@ -187,9 +207,9 @@ describe('an archive', () => {
       encodeHeader({ path: 'x', type: 'L', size: 2 ** 32, mode: 0, mtime: 0, linkPath: '' }),
     ],
   ])('is refused when it is %s', async (_case, bytes) => {
-    await expect(extractTar(cut(bytes, 100), { from: 'x', to: there, onSkip: silent })).rejects.toMatchObject(
-      { reason: 'BadRequest' },
-    );
+    await expect(
+      extractTar(cut(bytes, 100), { from: 'x', to: there, onSkip: silent }),
+    ).rejects.toBeInstanceOf(ArchiveError);
   });
 
   it('never writes outside its target, whatever bytes come', async () => {
@@ -208,7 +228,7 @@ describe('an archive', () => {
         try {
           await extractTar(cut(bytes, 333), { from: 'x', to: join(root, 'to'), onSkip: silent });
         } catch (error) {
-          const known = error instanceof ApiError || 'code' in (error as object);
+          const known = error instanceof ArchiveError || 'code' in (error as object);
           expect(known, String(error)).toBe(true);
         }
         expect(readdirSync(root).filter((each) => each !== 'to')).toEqual([]);

@@ -194,6 +194,8 @@ function zipOf(entries: readonly Zipped[]): Buffer {
   });
   const end = Buffer.alloc(22);
   end.writeUInt32LE(0x06054b50);
+  end.writeUInt16LE(entries.length, 8);
+  end.writeUInt16LE(entries.length, 10);
   end.writeUInt32LE(Buffer.concat(directory).length, 12);
   end.writeUInt32LE(Buffer.concat(parts).length, 16);
   return Buffer.concat([...parts, ...directory, end]);

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
-import { encodeHeader, padded, type TarHeader } from '../../../lib/tar/tar-header.ts';
 import { checkLayers, type LayerLimits } from '../../../nodeagent/images/layer-check.ts';
+import { encodeHeader, padded, type TarHeader } from '../../kit/tar-blocks.ts';
 
 describe('a layer', () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-layers-'));
@@ -51,10 +51,36 @@ describe('a layer', () => {
     ['a hard link that leads out', { type: '1', linkPath: '../../etc/shadow' }, /to \.\.\/\.\.\/etc\/shadow/],
     ['a block device', { path: 'disk', type: '4' }, /"disk" is a device/],
     ['a character device', { path: 'mem', type: '3' }, /"mem" is a device/],
-    ['a file with holes', { type: 'S' }, /holes/],
-    ['a kind nobody knows', { type: 'Z' }, /nobody knows/],
+    ['a sparse file', { type: 'S' }, /sparse file/],
+    ['a kind nobody knows', { type: 'Z' }, /unknown type/],
   ])('with %s is refused', async (_case, header, problem) => {
     await expect(check(Buffer.concat([entry(header), end]))).rejects.toThrow(problem);
+  });
+
+  it('may end without padding after its last file', async () => {
+    expect(await check(entry({}, 'text').subarray(0, 516))).toBe(516);
+  });
+
+  it('is rejected if it has a sparse file in pax format', async () => {
+    const tar = Buffer.concat([entry({ type: 'x' }, '22 GNU.sparse.major=1\n'), entry({}), end]);
+    await expect(check(tar)).rejects.toThrow('"f" is a sparse file');
+  });
+
+  const device = entry({ path: 'disk', type: '4' });
+  it.each([
+    ['the size of a link', [entry({ type: '1', linkPath: 'a', size: 512 }), device], /has a size/],
+    [
+      'a global size',
+      [entry({ type: 'g' }, '12 size=512\n'), entry({ type: 'x' }, '11 mtime=1\n'), entry({}), device],
+      /global header/,
+    ],
+    [
+      'an empty extended header',
+      [entry({ type: 'x' }), entry({}, 'a'.repeat(768)), device, end, Buffer.alloc(256)],
+      /truncated/,
+    ],
+  ])('cannot hide a device behind %s', async (_case, blocks, problem) => {
+    await expect(check(Buffer.concat([...blocks, end]))).rejects.toThrow(problem);
   });
 
   it('that is a bomb is refused, by its size and by its number of files', async () => {
@@ -68,6 +94,6 @@ describe('a layer', () => {
   it('that is broken or cut off is refused', async () => {
     await expect(check(Buffer.from('no archive'.repeat(100)))).rejects.toThrow('broken');
     await expect(check(gzipSync(end).subarray(0, 20))).rejects.toThrow('refused');
-    await expect(check(entry({ size: 1000 }, ''))).rejects.toThrow('ends in the middle');
+    await expect(check(entry({ size: 1000 }, ''))).rejects.toThrow('truncated');
   });
 });

@@ -1,0 +1,21 @@
+/** What the readers of tar and zip archives have in common. */
+import type { Header } from 'tar-stream';
+
+export interface ArchiveEntry {
+  path: string;
+  /** `unknown` includes sparse files in GNU's old format, which tar-stream does not tell apart. */
+  type: Header['type'] | 'sparse-file' | 'unknown';
+  /** Permission bits only. */
+  mode: number;
+  size: number;
+  linkPath: string;
+  /** May be left unread. */
+  body(): AsyncGenerator<Buffer>;
+}
+
+/** An archive is malformed or unsafe, or cannot be packed or unpacked as it is. */
+export class ArchiveError extends Error {}
+
+export function isFile({ type }: ArchiveEntry): boolean {
+  return type === 'file' || type === 'contiguous-file';
+}

@@ -1,0 +1,32 @@
+/** Reads a zip archive into the same entries as a tar archive, so that both are unpacked with the same checks. */
+import { openPromise } from 'yauzl';
+import { readAll } from '../read-all.ts';
+import { type ArchiveEntry, ArchiveError } from './entry.ts';
+
+const madeByUnix = 3;
+const linkType = 0o12;
+const directoryType = 0o04;
+
+/** Throws for a malformed archive, and for an encrypted entry or an unsupported compression method. */
+export async function* readZip(file: string): AsyncGenerator<ArchiveEntry> {
+  // yauzl would decode names without the UTF-8 flag as CP437, but Unix tools write UTF-8 without setting it.
+  const zip = await openPromise(file, { decodeStrings: false });
+  for await (const entry of zip.eachEntry()) {
+    const path = entry.fileNameRaw.toString();
+    const mode = entry.versionMadeBy >>> 8 === madeByUnix ? entry.externalFileAttributes >>> 16 : 0;
+    const isLink = mode >>> 12 === linkType;
+    const isDirectory = path.endsWith('/') || mode >>> 12 === directoryType;
+    const body = async function* (): AsyncGenerator<Buffer> {
+      if (entry.isEncrypted()) throw new ArchiveError(`${path} is encrypted`);
+      yield* await zip.openReadStreamPromise(entry);
+    };
+    yield {
+      path,
+      type: isLink ? 'symlink' : isDirectory ? 'directory' : 'file',
+      mode: mode & 0o777 || 0o644,
+      size: entry.uncompressedSize,
+      linkPath: isLink ? (await readAll(body())).toString() : '',
+      body,
+    };
+  }
+}
