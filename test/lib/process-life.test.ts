@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 it('a process that cannot start ends with what is wrong, whatever it had begun', async () => {
   const main = `
-    import { runProcess } from './client/process-life.ts';
+    import { runProcess } from './lib/process-life.ts';
     setInterval(() => {}, 1000);
     runProcess(async () => { throw new Error('no such file'); });`;
   const args = ['--import', 'tsx', '--input-type=module', '--eval', main];

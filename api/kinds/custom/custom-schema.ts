@@ -116,7 +116,7 @@ const keywordValues: ReadonlyMap<string, Test> = new Map(
     ...each(['minLength', 'maxLength', 'minItems', 'maxItems', 'minProperties', 'maxProperties'], size),
     ...each(['required', 'x-kubernetes-list-map-keys'], texts),
     ...each(['enum', ...combinators, 'x-kubernetes-validations'], listOf('', anything)),
-    properties: ['an object', isObject] satisfies Test,
+    properties: ['an object', isJsonObject] satisfies Test,
   }),
 );
 
