@@ -52,7 +52,7 @@ function request(command: string[], stdin: boolean): ExecRequest {
 }
 
 async function upload({ context, session, target, local, remote }: Copy): Promise<number> {
-  const { packTar } = await import('../../lib/tar/pack.ts');
+  const { packTar } = await import('../../lib/archive/pack.ts');
   await statOf(local);
   const isDirectory = await run(
     context,
@@ -89,7 +89,7 @@ async function* counted(
 }
 
 async function download({ context, session, target, local, remote }: Copy): Promise<number> {
-  const { extractTar } = await import('../../lib/tar/extract.ts');
+  const { extractTar } = await import('../../lib/archive/extract.ts');
   const [directory, name] = [posix.dirname(posix.normalize(remote)), posix.basename(posix.normalize(remote))];
   const into = await lstat(local).catch(() => undefined);
   const to = into?.isDirectory() && name !== '' ? join(local, name) : local;

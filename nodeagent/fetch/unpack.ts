@@ -23,11 +23,11 @@ export async function unpack(
   const into = { from: '', to: directory, onSkip };
   try {
     if (tar.test(name)) {
-      const { extractTar } = await import('../../lib/tar/extract.ts');
+      const { extractTar } = await import('../../lib/archive/extract.ts');
       await extractTar(plainBytes(path), into);
     } else if (zip.test(name)) {
-      const { extractEntries } = await import('../../lib/tar/extract.ts');
-      const { readZip } = await import('../../lib/tar/zip-reader.ts');
+      const { extractEntries } = await import('../../lib/archive/extract.ts');
+      const { readZip } = await import('../../lib/archive/zip-reader.ts');
       await extractEntries(readZip(path), into);
     } else await unpackFile(path, join(directory, basename(name).replace(packedFile, '')));
   } catch (error) {

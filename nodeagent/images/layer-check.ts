@@ -7,7 +7,7 @@
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
-import { type ArchiveEntry, isFile } from '../../lib/tar/entry.ts';
+import { type ArchiveEntry, isFile } from '../../lib/archive/entry.ts';
 import { plainBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 
@@ -26,7 +26,7 @@ export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
   limits: LayerLimits = defaultLimits,
 ): Promise<number> {
-  const { readTar } = await import('../../lib/tar/tar-reader.ts');
+  const { readTar } = await import('../../lib/archive/tar-reader.ts');
   let [bytes, entries] = [0, 0];
   for (const { digest, path } of layers) {
     try {

@@ -17,9 +17,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { ArchiveError } from '../../../lib/tar/entry.ts';
-import { extractTar } from '../../../lib/tar/extract.ts';
-import { packTar } from '../../../lib/tar/pack.ts';
+import { ArchiveError } from '../../../lib/archive/entry.ts';
+import { extractTar } from '../../../lib/archive/extract.ts';
+import { packTar } from '../../../lib/archive/pack.ts';
 import { encodeHeader, padded, type TarHeader } from '../../kit/tar-blocks.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-tar-'));
