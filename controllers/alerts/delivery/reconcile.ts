@@ -6,7 +6,7 @@
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
-import { undefinedIfNotFound, messageOf as wordsOfError } from '../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import {
@@ -16,6 +16,7 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
+import { messageOf as wordsOfError } from '../../../lib/errors.ts';
 import { isWritten } from '../../ignoring-changes.ts';
 import { wordsOf } from '../../node-pool/provider/request.ts';
 import { outgoing, outgoingReads } from '../../outgoing/outgoing.ts';
