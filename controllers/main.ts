@@ -1,4 +1,7 @@
-/** The controllers process: all controllers in one, run by whichever candidate holds the Lease `gantry-controllers`. */
+/**
+ * The `gantry-controllers` process. It runs all controllers while it holds the leader election Lease of the
+ * same name.
+ */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -40,54 +43,72 @@ interface Flags {
 }
 
 const flags = new Command(component)
-  .description('Brings what there is in line with what is wanted: jobs, nodes, queues, volumes and so on.')
-  .requiredOption('--kubeconfig <file>', 'where the API server is, and the identity to use (required)')
-  .option('--identity <id>', 'as a candidate for the Lease; default: a new one')
+  .description(
+    'Runs the controllers that reconcile jobs, nodes, queues, volumes and other objects to their desired state.',
+  )
+  .requiredOption(
+    '--kubeconfig <file>',
+    'kubeconfig file with the API server address and credentials (required)',
+  )
+  .option('--identity <id>', 'holder identity for leader election (default: the host name plus a random ID)')
   .option(
     '--controllers <names>',
-    `which of them run: * for all, -name for all but one; ${controllerNames.join(', ')}`,
+    `comma-separated controllers to run: * enables all, name enables one, -name disables one; names: ${controllerNames.join(', ')}`,
     '*',
   )
-  .option('--cluster-signing-cert-file <file>', 'authority that signs approved CertificateSigningRequests')
-  .option('--cluster-signing-key-file <file>', 'its key; without these two, nothing is signed')
-  .option('--cluster-signing-duration <duration>', 'the longest that such a certificate is good for', '8760h')
+  .option(
+    '--cluster-signing-cert-file <file>',
+    'CA certificate for signing approved CertificateSigningRequests',
+  )
+  .option(
+    '--cluster-signing-key-file <file>',
+    'private key for --cluster-signing-cert-file; without both flags, the cluster CA signs no requests',
+  )
+  .option('--cluster-signing-duration <duration>', 'maximum lifetime of signed certificates', '8760h')
   .option(
     '--cluster-cidr <range>',
-    'addresses for tasks: agents with --task-cidr auto get a part of it each; with a comma, a range of each IP family: 10.64.0.0/12,fd64::/48',
+    'CIDR range for task addresses, from which each agent with --task-cidr auto gets a subnet; for dual-stack, give one range per IP family: 10.64.0.0/12,fd64::/48',
     usualClusterRange.clusterCidr,
   )
-  .option('--node-cidr-mask-size <n>', 'leading bits of such a part', usualClusterRange.nodeCidrMaskSize)
+  .option(
+    '--node-cidr-mask-size <n>',
+    "prefix length of each node's IPv4 subnet",
+    usualClusterRange.nodeCidrMaskSize,
+  )
   .option(
     '--node-cidr-mask-size-ipv6 <n>',
-    'the same for IPv6 addresses',
+    "prefix length of each node's IPv6 subnet",
     usualClusterRange.nodeCidrMaskSizeIpv6,
   )
   .option(
     '--load-balancer-addresses <first-last,range,…>',
-    'which services of type LoadBalancer get one of, such as 192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120',
+    'address pool for Services of type LoadBalancer, such as 192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120',
   )
   .option(
     '--store-signing-cert-file <file>',
-    "the store's authority, for servers that are to have members of it",
+    'etcd CA certificate, used to sign certificates for servers that join as etcd members',
   )
-  .option('--store-signing-key-file <file>', 'its key')
+  .option('--store-signing-key-file <file>', 'private key for --store-signing-cert-file')
   .option(
     '--machine-providers <dir>',
-    'programs that node pools may run here to fetch and return machines; default: none may be run',
+    'directory of programs that node pools may run to provision and deprovision machines (default: none may be run)',
   )
   .option(
     '--dns-programs <dir>',
-    'programs that may be run here to set DNS records, by which hosts are proven to authorities',
+    'directory of programs that may be run to set DNS records for ACME DNS-01 challenges',
     '/etc/gantry/dns-programs',
   )
   .option(
     '--notify-addresses <ranges>',
-    'addresses that spec.notify may lead to although they are of this machine, of a node or link-local, such as 127.0.0.0/8,::1; default: none',
+    'loopback, node or link-local address ranges that spec.notify receivers and probes may connect to, such as 127.0.0.0/8,::1 (default: all of these are blocked)',
   )
   .parse()
   .opts<Flags>();
 
-/** Throws ApiError BadRequest when only one of two files is named, or the time is none. */
+/**
+ * Returns the signer configuration from the flags. Throws ApiError BadRequest if a certificate or key is
+ * given without the other, or if the duration is invalid.
+ */
 function signingFiles(): Signing | undefined {
   const { clusterSigningDuration } = flags;
   const problem = durationError(clusterSigningDuration);
@@ -103,7 +124,7 @@ function authorityOf(whose: string, certificate = '', key = ''): AuthorityFiles 
   if (!certificate && !key) return undefined;
   throw new ApiError(
     'BadRequest',
-    `--${whose}-signing-cert-file and --${whose}-signing-key-file go together`,
+    `--${whose}-signing-cert-file and --${whose}-signing-key-file must be specified together`,
   );
 }
 

@@ -1,4 +1,7 @@
-/** As the API server has it: a cache may not have heard of a node yet. */
+/**
+ * Returns whether the node exists. Queries the API server, because a cache may not have observed a new node
+ * yet.
+ */
 import { Node } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { Client } from '../client/client.ts';

@@ -1,6 +1,7 @@
 /**
- * All controllers together, for one term of leadership, ended with `signal`. When custom kinds come or go they all
- * start again: the garbage collector must know every kind there is. The caches stay, for the next start and the next term.
+ * Runs all controllers for one leadership term, until `signal` aborts. They all restart when a custom
+ * resource type is added or removed, because the garbage collector must watch every kind. The informer caches
+ * are retained across restarts and terms.
  */
 import { builtinResources, CustomResourceDefinition } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
@@ -114,7 +115,7 @@ const controllers = (
   probeController({ allowed: alarms?.allowed }),
 ];
 
-/** By which one is chosen. */
+/** The controller names that the `--controllers` flag accepts. */
 export const controllerNames = [
   ...controllers().map(({ name }) => name),
   garbageCollectorName,
@@ -123,37 +124,41 @@ export const controllerNames = [
 
 export interface RunOptions {
   client: Client;
-  /** Default: caches that end with the term. */
+  /** Informers that outlive the leadership term. By default, the caches are discarded when the term ends. */
   shared?: SharedInformers;
-  /** Who speaks in events. */
+  /** The source component of the events that the controllers record. */
   component: string;
   logger: Logger;
   signal: AbortSignal;
   clock?: Clock;
   random?: Random;
   evictionRates?: EvictionRates;
-  /** PEM of who signed the API server's certificate, for every namespace to know. */
+  /**
+   * The CA certificate (PEM) that signed the API server's certificate. It is published in every namespace.
+   */
   certificateAuthority?: RootCertificates | undefined;
-  /** For hosts whose certificates come by themselves. */
+  /** Options for automatic Ingress certificates. */
   certificates?: CertificateOptions;
-  /** Signs certificates that were approved; absent: nobody does here. */
+  /**
+   * The CA that signs approved CertificateSigningRequests. If unset, requests that need it are not signed.
+   */
   signing?: Signing | undefined;
-  /** For tasks that have addresses of their own. */
+  /** The cluster CIDRs that task addresses are allocated from. */
   clusterRanges?: readonly ClusterRange[];
-  /** For services of type LoadBalancer, where the cluster's record says none. */
+  /** The address pool for Services of type LoadBalancer, used if the cluster's ConfigMap specifies none. */
   loadBalancerPool?: AddressPool | undefined;
-  /** By name; default: all. */
+  /** Returns whether the controller with this name is enabled. Defaults to all controllers. */
   isChosen?: Choice;
-  /** What those who are told of trouble may be. */
+  /** Options for alert delivery, including the addresses that receivers may use. */
   alarms?: DeliveryOptions;
-  /** Directory of the programs that node pools may name; absent: none are run. */
+  /** The directory of the provider programs that node pools may use. If unset, no program is run. */
   machineProviders?: string | undefined;
 }
 
-/** Resolves when `signal` has aborted and nothing runs any more. */
+/** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
 export async function runControllers(options: RunOptions): Promise<void> {
   const { clock, random, logger, signal, machineProviders: directory } = options;
-  // What is being fetched goes on when kinds change.
+  // Created outside the loop, so that machine provisioning continues when the controllers restart.
   const calls = new ProviderCalls({ directory, signal });
   const lives = new Loop({
     name: 'controllers',
@@ -172,7 +177,7 @@ export async function runControllers(options: RunOptions): Promise<void> {
   await lives.stop();
 }
 
-/** Resolves when the custom kinds are others than at the start, or `ended` has aborted. */
+/** Runs the controllers until the set of custom resource types changes or `ended` aborts. */
 async function runUntilKindsChange(
   options: RunOptions,
   { calls, ended }: { calls: ProviderCalls; ended: AbortSignal },
@@ -224,7 +229,9 @@ async function runWithNodes(
   });
   const stopNodes = (): void => void nodes.stop();
   signal.addEventListener('abort', stopNodes, { once: true });
-  nodes.start().catch((error: unknown) => logger.error({ err: error }, 'node lifecycle did not start'));
+  nodes
+    .start()
+    .catch((error: unknown) => logger.error({ err: error }, 'failed to start the node lifecycle controller'));
   await runtime.run(signal);
   await nodes.stop();
 }

@@ -1,4 +1,4 @@
-/** The same value with the keys of every object in order, so that what is equal has one text. */
+/** Returns a copy with the keys of every object sorted, so that equal values serialize to the same JSON. */
 export function sorted<T>(value: T): T {
   if (Array.isArray(value)) return value.map(sorted) as T;
   if (typeof value !== 'object' || value === null) return value;

@@ -1,6 +1,7 @@
 /**
- * The ingress controller: starts the proxies when the first Ingress of one of our classes appears, writes into the status of each
- * where it is served, and says in an annotation and in events what is wrong with it. What is served, each proxy finds out by itself (proxy/).
+ * The ingress controller starts the proxies when the first Ingress in one of Gantry's classes appears. It
+ * writes the proxy addresses to each Ingress's status, and reports problems in an annotation and in events.
+ * Each proxy computes its own routing configuration (see proxy/).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
@@ -37,9 +38,15 @@ import { ToldProblems } from './told-problems.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 
-/** Rules of one Ingress may be in the way of another's, so all are looked at together. */
+/**
+ * The only reconcile key. Rules of different Ingresses can conflict, so all Ingresses are reconciled
+ * together.
+ */
 const together = ['all'];
-/** Whoever replaces the only Ingress keeps the proxies. */
+/**
+ * How long the proxies keep running without any Ingress, so that replacing the only Ingress does not restart
+ * them.
+ */
 const lingerMs = 300_000;
 const jobKey = `${ingressProxy.namespace}/${ingressProxy.name}`;
 
@@ -75,7 +82,7 @@ export const ingressController = () => {
 
 interface Memory {
   told: ToldProblems;
-  /** Since when there has been no Ingress. */
+  /** The monotonic time since which no Ingress has existed. */
   idleMs?: number;
 }
 
@@ -146,7 +153,10 @@ function hasProxies({ cache }: Context): boolean {
   return job !== undefined && isProxyJob(job) && !job.spec.suspend;
 }
 
-/** Without an Ingress they stop, and keep what people have changed about them. */
+/**
+ * Creates, resumes or suspends the proxy job. The job is suspended instead of deleted, to preserve the
+ * operator's changes to it.
+ */
 async function keepProxies(areWanted: boolean, { cache, client }: Context): Promise<void> {
   const job = cache(Job).get(jobKey);
   if (job) {
@@ -163,11 +173,14 @@ async function keepProxies(areWanted: boolean, { cache, client }: Context): Prom
   await client.create(Job, proxyJob).catch(unlessThere);
 }
 
-/** Addresses of the nodes whose proxies are ready, and what keeps others from it. */
+/**
+ * Returns the addresses of the nodes whose proxy is ready, and a problem that explains why other proxies are
+ * not.
+ */
 function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem } {
   const job = cache(Job).get(jobKey);
   if (job && !isProxyJob(job)) {
-    const message = `the job ${jobKey} is another than that of the proxies, which need its name`;
+    const message = `cannot start the ingress proxies: their job name ${jobKey} is already used by another job`;
     return { addresses: [], problem: { reason: 'ProxyNotReady', message } };
   }
   const tasks = cache(Task).list(ingressProxy.namespace).filter(isProxy);
@@ -181,16 +194,16 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
     .filter((task) => !ready.includes(task))
     .flatMap(({ metadata, spec, status }) => {
       const why = whyNotRunning(status);
-      // The last words of a container say more than that it is tried again.
+      // Prefer the container's termination message, which explains more than the fact that it is restarting.
       const words = (status.containerStatuses ?? []).map(({ lastState }) => lastState?.terminated?.message);
       return why ? [`${spec.nodeName ?? metadata.name}: ${words.find(Boolean)?.trim() ?? why}`] : [];
     });
   if (stuck.length === 0) return { addresses };
-  const message = `the proxy does not run everywhere; ${stuck.slice(0, 3).join('; ')}`;
+  const message = `the ingress proxy is not running on every node; ${stuck.slice(0, 3).join('; ')}`;
   return { addresses, problem: { reason: 'ProxyNotReady', message } };
 }
 
-/** One of each IP family. */
+/** Returns one address of the node per IP family, preferring ExternalIP over InternalIP. */
 function addressesOf(node?: Node): string[] {
   const { addresses = [] } = node?.status ?? {};
   const known = ['ExternalIP', 'InternalIP'].flatMap((type) =>
@@ -199,6 +212,6 @@ function addressesOf(node?: Node): string[] {
   return [4, 6].flatMap((family) => known.find(({ address }) => familyOf(address) === family)?.address ?? []);
 }
 
-/** Who reads the first alone gets one of IPv4. */
+/** Sorts IPv4 first, for clients that use only the first address. */
 const byFamily = (left: string, right: string): number =>
   (familyOf(left) ?? 0) - (familyOf(right) ?? 0) || (left < right ? -1 : 1);

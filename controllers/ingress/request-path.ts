@@ -1,14 +1,18 @@
 /**
- * Paths of rules, in the one form in which the proxies compare and forward paths (proxy/configuration.ts brings requests
- * into it): no doubled slashes, no dot segments, percent-encoded only what has to be. Pure.
+ * Normalizes the paths of routing rules to the form in which the proxies match and forward requests: no
+ * repeated slashes, no dot segments and minimal percent-encoding. The proxy normalizes requests in the same
+ * way (see proxy/frontends.ts). Pure functions.
  */
 
-/** What is told apart by some servers and not by others; requests for such paths are refused, or rewritten first. */
+/**
+ * Matches path sequences that servers interpret inconsistently. The proxy rejects or rewrites requests that
+ * contain them.
+ */
 const ambiguous = /\/\/|\/\.\.?(?:\/|$)|%2f|%5c|\\/i;
 const unreserved = /[\w.~-]/;
 const plain = /[\w.~!$&'()*+,;=:@/-]/;
 
-/** Undefined for a path that no request can have. */
+/** Returns the normalized path, or undefined if no normalized request can have this path. */
 export function canonicalPath(path: string): string | undefined {
   const decoded = path.replace(/%([0-9a-f]{2})/gi, (code: string, digits: string) => {
     const character = String.fromCharCode(Number.parseInt(digits, 16));
@@ -21,19 +25,20 @@ export function canonicalPath(path: string): string | undefined {
       .map((part) => (part.length === 3 || plain.test(part) ? part : encodeURIComponent(part)))
       .join('');
   } catch {
-    // Half of a character.
+    // The path contains a lone UTF-16 surrogate, which cannot be encoded.
     return undefined;
   }
 }
 
-/** With the slash that ends a segment: `/shop` is no beginning of `/shopping`. */
+/** Appends a slash, so that prefixes match whole segments: `/shop` must not match `/shopping`. */
 export function asPrefix(path: string): string {
   return path.endsWith('/') ? path : `${path}/`;
 }
 
 /**
- * String prefixes that cover every request that another controller could match with this path, which may be a regular expression
- * or a glob there; the shortest first. `isPathPrefix`: without special characters, it matches whole segments only.
+ * Returns string prefixes, shortest first, that cover every request that this path could match in another
+ * ingress controller, where it may be a regular expression or a glob. If `isPathPrefix` is set, a path
+ * without special characters matches whole segments only.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);

@@ -1,98 +1,127 @@
-/** What the proxies are to do, as decided from the objects: the form between decide-routes.ts and HAProxy. */
+/**
+ * The routing tables of a proxy: the intermediate form that decide-routes.ts computes and that is rendered
+ * for HAProxy.
+ */
 
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Plan } from './plans.ts';
 
-/** How the proxy speaks to the servers of a backend. */
+/** The protocol that the proxy uses to connect to a backend's servers. */
 export type Protocol = 'http' | 'h2c' | 'https';
 
 export interface Server {
-  /** Whoever connects wakes a job. */
+  /** Set if this is the cluster IP of a Service that is scaled to zero. Connecting to it wakes the job. */
   wakes?: true;
-  /** Gets requests only while no other takes connections. */
+  /** Set for a backup server, which gets requests only while all other servers are down. */
   isStandby?: true;
   address: string;
   port: number;
   protocol: Protocol;
-  /** How much of the requests to the backend it gets, beside the others, up to 256; absent: 1. */
+  /** The server's weight relative to the backend's other servers, up to 256. Defaults to 1. */
   weight?: number;
-  /** With https: the name that its certificate must have, by the cluster's authority for services. Absent: any will do. */
+  /**
+   * For https, the name that the server's certificate must have, verified against the cluster's service CA.
+   * If unset, the certificate is not verified.
+   */
   verified?: string;
 }
 
-/** When a request is sent again, to another server if there is one: also when it gets no connection, or loses it. */
+/**
+ * A retry policy. A retry goes to another server if there is one. Failed and dropped connections are always
+ * retried.
+ */
 export interface Retry {
-  /** Beside the first. */
+  /** The number of retries, not counting the first attempt. */
   attempts: number;
-  /** Statuses of answers. */
+  /** The HTTP status codes that trigger a retry. */
   codes: readonly number[];
-  /** When the server says nothing for as long as it may. */
+  /** Whether to retry when the server's response times out. */
   afterSilence: boolean;
 }
 
 export interface Certificate {
-  /** The chain, then the key, as re-encoded by us. */
+  /** The certificate chain followed by the key, as re-encoded PEM. */
   pem: string;
-  /** Names by which clients ask for it. */
+  /** The SNI host names for which the certificate is served. */
   hosts: readonly string[];
-  /** It is for names that no other has, too. */
+  /** Whether the certificate is also served for names that match no other certificate. */
   isDefault?: boolean;
 }
 
-/** `tls`: whoever connects says for which host, and that decides where the connection ends. */
+/**
+ * The protocol of a Gateway port. With `tls`, the SNI name determines whether a connection is terminated or
+ * passed through.
+ */
 export type PortProtocol = 'http' | 'https' | 'tls' | 'tcp';
 
 export interface Problem {
-  /** One CamelCase word. */
+  /** A machine-readable reason in CamelCase. */
   reason: string;
   message: string;
 }
 
 export interface Routes {
   /**
-   * Of a Gateway, whose proxies listen on these, and whose hosts and sites begin with the port and a slash. Absent: of Ingresses, on the
-   * ports that all proxies have.
+   * A Gateway's listener ports. If set, every host and site key starts with the port and a slash. Unset for
+   * Ingresses, which use the standard ports.
    */
   ports?: ReadonlyMap<number, PortProtocol>;
-  /** `shop.example`, or `.example` for all names with one more label, → its site: what paths are looked up under. */
+  /**
+   * Maps a host to its site, the virtual host key under which paths are looked up. A host is `shop.example`,
+   * or `.example` for a wildcard that matches one more label.
+   */
   hosts: ReadonlyMap<string, string>;
-  /** Site and whole path → target: a backend, or a plan. */
+  /** Maps a site plus an exact path to a target, which is a backend or a plan. */
   exact: ReadonlyMap<string, string>;
-  /** Site and the beginning of a path, with a slash at its end → target. */
+  /** Maps a site plus a path prefix (ending in a slash) to a target. */
   prefixes: ReadonlyMap<string, string>;
-  /** Place, with `=` before it if it is in `exact` → the rule that leads from there to a backend. Plans know their own. */
+  /**
+   * Maps a key of `prefixes`, or `=` plus a key of `exact`, to the name of the rule that routes it to a
+   * backend. Plans carry their own rule name.
+   */
   rules?: ReadonlyMap<string, string>;
-  /** By their names, as in targets. */
+  /** The plans, keyed by the names that targets use. */
   plans: ReadonlyMap<string, Plan>;
-  /** `namespace:service:port` → its servers by name. */
+  /** Maps each backend (`namespace:service:port`) to its servers, keyed by server name. */
   backends: ReadonlyMap<string, ReadonlyMap<string, Server>>;
-  /** Of backends that try again otherwise than all do; a name always has the same. */
+  /**
+   * The retry policies of backends that do not use the default. A backend name always has the same policy.
+   */
   retries?: ReadonlyMap<string, Retry>;
-  /** By `namespace/name` of their Secrets. */
+  /** The TLS certificates, keyed by the `namespace/name` of their Secrets. */
   certificates: ReadonlyMap<string, Certificate>;
-  /** PEM of the cluster's authority for services; absent while nobody knows it, or has to. */
+  /** The cluster's service CA certificate as PEM. Unset while it is not needed or has not been loaded. */
   serviceAuthority?: string;
-  /** SHA-256 in hex of the bearer token for metrics that name routes and Services. Absent: these are not served. */
+  /**
+   * The hex SHA-256 digest of the bearer token for metrics that name routes and Services. If unset, those
+   * metrics are not served.
+   */
   metricsTokenDigest?: string | undefined;
-  /** Host → the thumbprint of the account for which an authority asks whether the host is served here. */
+  /** Maps a host to the ACME account thumbprint that the proxy uses to respond to HTTP-01 challenges. */
   challenges: ReadonlyMap<string, string>;
 }
 
-/** What a rule is called in logs and metrics: `HTTPRoute/default/shop/0`. It has no characters that mean anything there, or in a map. */
+/**
+ * Returns a rule's name for logs and metrics, such as `HTTPRoute/default/shop/0`. Characters that are special
+ * there or in HAProxy maps are replaced.
+ */
 export function ruleName(kind: string, { metadata: { namespace, name } }: KubeObject, rule: string): string {
   return [kind, namespace ?? '', name, rule]
     .map((part) => part.replace(/[^\w.-]/g, '_').slice(0, 253))
     .join('/');
 }
 
-/** Of unclaimed hosts. */
+/** The catch-all site, for hosts that no rule names. */
 export const anySite = '*';
-/** In `exact`: who gets what nobody else does. */
+/** The key in `exact` of the default backend, which gets requests that match no rule. */
 export const fallback = '!';
-/** Backends that are always there, and never have servers: requests get 503 of the one and 500 of the other. */
+/** Built-in backends without servers: `unavailable` responds with 503, and `broken` with 500. */
 export const unavailable = 'unavailable';
 export const broken = 'broken';
-/** Responds with 403, in place of a backend whose access control Gantry cannot enforce. */
+/**
+ * A built-in backend that responds with 403. It replaces a backend whose access control Gantry cannot
+ * enforce.
+ */
 export const forbidden = 'forbidden';
-/** The same for whole connections, which end. */
+/** A built-in TCP backend without servers, which closes every connection. */
 export const refused = 'refused';

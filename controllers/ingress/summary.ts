@@ -1,4 +1,4 @@
-/** How an Ingress or a Gateway is, in the few words that `get` has room for. Pure. */
+/** Summarizes an Ingress or Gateway in the annotations that `gantry get` shows as columns. Pure functions. */
 import type { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { Ingress } from '../../api/kinds/resources.ts';
@@ -12,10 +12,13 @@ import type { Change } from '../../client/informer.ts';
 import type { Problem } from './routes.ts';
 
 export interface Summary {
-  /** Whether each has a server. The tasks are not counted: then each change of a job would be one of all that lead to it. */
+  /**
+   * Whether each backend has at least one ready endpoint. Tasks are not counted, because every change to a
+   * job would then update every Ingress and Gateway that routes to it.
+   */
   backends: Map<string, boolean>;
   certificates: X509Certificate[];
-  /** Of an Ingress; Gateways and their routes have conditions. */
+  /** The problems of an Ingress. Gateways and their routes report problems in conditions instead. */
   problems?: readonly Problem[] | undefined;
 }
 
@@ -25,7 +28,7 @@ const mostProblems = 10;
 const lineOf = ({ reason, message }: Problem): string =>
   `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
 
-/** For a merge patch: those that are not yet as the summary says. */
+/** Returns the annotations that differ from the summary, as a merge patch. */
 export function changedAnnotations(
   { metadata: { annotations = {} } }: KubeObject,
   { backends, certificates, problems = [] }: Summary,
@@ -41,7 +44,10 @@ export function changedAnnotations(
   );
 }
 
-/** Whether nothing has changed of an Ingress but what its controller says of it. */
+/**
+ * Returns whether an Ingress update changed only the status and annotations that the ingress controller
+ * writes.
+ */
 export function isOnlyReport(change: Change<KubeObject>): boolean {
   if (change.type !== 'updated' || change.object.kind !== Ingress.kind) return false;
   return isDeepStrictEqual(wishOf(change.old as Ingress), wishOf(change.object as Ingress));

@@ -1,18 +1,21 @@
-/** Says in events what is wrong with Ingresses: once it has lasted for a moment, as manifests come in any order, and now and then again. */
+/**
+ * Records Warning events for Ingress problems. A problem is reported only after it has persisted briefly,
+ * because manifests are applied in any order, and is then repeated periodically.
+ */
 import type { Ingress } from '../../api/kinds/resources.ts';
 import type { ReconcileContext, Result } from '../../client/controller.ts';
 import type { Problem } from './routes.ts';
 
-/** What passes by itself is nobody's concern. */
+/** How long a problem must persist before it is reported. Transient problems produce no event. */
 const patienceMs = 3_000;
-/** Events are kept for an hour. */
+/** How often an event is repeated. Events expire after an hour. */
 const againMs = 30 * 60_000;
 
 export class ToldProblems {
-  /** Ingress and message → when to say it. */
+  /** When to record the next event, keyed by Ingress UID and message. */
   #dueMs = new Map<string, number>();
 
-  /** Gives when to look again. */
+  /** Records the events that are due, and returns when to reconcile again. */
   tell(
     found: readonly [Ingress, readonly Problem[]][],
     { clock, events }: Pick<ReconcileContext, 'clock' | 'events'>,

@@ -1,4 +1,4 @@
-/** Addresses that services of type LoadBalancer may have, as an operator writes them down. */
+/** The pool of addresses that the operator has configured for Services of type LoadBalancer. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import {
@@ -13,13 +13,19 @@ import {
 
 export type AddressPool = readonly AddressRange[];
 
-/** `192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120`. Throws ApiError BadRequest. */
+/**
+ * Parses a pool such as `192.168.1.200-192.168.1.250,10.9.0.0/28,2001:db8::100/120`. Throws ApiError
+ * BadRequest if it is invalid.
+ */
 export function parsePool(text: string): AddressPool {
   const parts = text.split(',').map((part) => part.trim());
   return parts.filter((part) => part !== '').map(parsePart);
 }
 
-/** Throws ApiError BadRequest naming the flag. */
+/**
+ * Parses the value of `--load-balancer-addresses`. Throws ApiError BadRequest, with the flag's name in the
+ * message, if it is invalid.
+ */
 export function poolOfFlag(text: string | undefined): AddressPool | undefined {
   try {
     return text === undefined ? undefined : parsePool(text);
@@ -31,7 +37,7 @@ export function poolOfFlag(text: string | undefined): AddressPool | undefined {
 function parsePart(text: string): AddressRange {
   if (text.includes('/')) {
     const { base, size } = parseRange(text);
-    // The network's own name and its broadcast address are nobody's.
+    // Exclude the network and broadcast addresses.
     return size > 2n ? { base: base + 1n, size: size - 2n } : { base, size };
   }
   const [first = '', last = first, ...rest] = text.split('-').map((end) => end.trim());
@@ -44,7 +50,7 @@ function parsePart(text: string): AddressRange {
 function refuse(text: string): never {
   throw new ApiError(
     'BadRequest',
-    `${JSON.stringify(text)} is no addresses such as 192.168.1.200-192.168.1.250, 10.9.0.0/28 or 2001:db8::100/120`,
+    `${JSON.stringify(text)} is not a valid address range; expected a value such as 192.168.1.200-192.168.1.250, 10.9.0.0/28 or 2001:db8::100/120`,
   );
 }
 
@@ -56,7 +62,7 @@ export function partOfFamily(pool: AddressPool, family: Family): AddressPool {
   return pool.filter((range) => rangeFamily(range) === family);
 }
 
-/** The first that is not taken; undefined when all are. */
+/** Returns the first free address in the pool, or undefined if the pool is exhausted. */
 export function freeAddress(pool: AddressPool, taken: ReadonlySet<string>): string | undefined {
   for (const { base, size } of pool)
     for (let step = 0n; step < size; step++) {

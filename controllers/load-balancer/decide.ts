@@ -1,8 +1,10 @@
 /**
- * Which addresses each service of type LoadBalancer has, one for each of its IP families, and which node answers for them. Pure.
+ * Allocates one address per IP family to each Service of type LoadBalancer, and chooses the node that
+ * announces the addresses on the local network. Pure functions.
  *
- * An address stays with its service, also when the pool shrinks, and with its node, as long as that can answer; otherwise
- * nodes are chosen by a digest of both, which spreads addresses over them.
+ * A Service keeps its address even if the pool shrinks, and an address stays on its node while that node can
+ * announce it. Otherwise the node is chosen by a hash of node name and address, which spreads addresses
+ * across the nodes.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -26,25 +28,25 @@ import {
 import { byAge } from '../by-age.ts';
 import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
 
-/** One that lives, and may answer. */
+/** A live node that is eligible to announce load balancer addresses. */
 export interface AnsweringNode {
   name: string;
-  /** Networks on its links. */
+  /** The subnets that the node's interfaces are attached to. */
   links: readonly AddressRange[];
 }
 
 export interface BalancerView {
   services: readonly Service[];
-  /** Absent: nobody has said any. */
+  /** The address pool, or undefined if none is configured. */
   pool: AddressPool | undefined;
   nodes: readonly AnsweringNode[];
-  /** Of machines: never a service's. */
+  /** The nodes' own addresses, which are never allocated to a Service. */
   nodeAddresses: readonly string[];
-  /** Nodes with a ready endpoint of the service. */
+  /** Returns the nodes that have a ready endpoint of the Service. */
   endpointNodes: (service: Service) => ReadonlySet<string>;
 }
 
-/** What is to change of a service. */
+/** A change to make to a LoadBalancer Service. */
 export type BalancerStep =
   | { type: 'balance'; service: Service; addresses: string[]; node: string | undefined }
   | { type: 'release'; service: Service }
@@ -52,7 +54,7 @@ export type BalancerStep =
   | { type: 'explain'; service: Service; message: string | undefined };
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
-  // One that is no load balancer any more has its address until it is released.
+  // A Service that is no longer a LoadBalancer still holds its address until the address is released.
   const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allottedAddresses(each)]);
   const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
   return [...view.services].sort(byAge).flatMap((service): BalancerStep[] => {
@@ -70,7 +72,10 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
   });
 }
 
-/** For services whose status does not say why they wait, or still does. One that `steps` change has its turn after that. */
+/**
+ * Returns steps that update the pending condition where it is missing or outdated. A Service that `steps`
+ * already modifies is handled in the next reconcile.
+ */
 export function decideExplanations(
   services: readonly Service[],
   steps: readonly BalancerStep[],
@@ -86,7 +91,10 @@ export function decideExplanations(
   });
 }
 
-/** Whether the cluster's own balancer is to look after it: nobody else does, as far as one can see. */
+/**
+ * Returns whether Gantry's load balancer should manage the Service, meaning that no other implementation
+ * appears to manage it.
+ */
 function isOurs(service: Service): boolean {
   const { spec, status, metadata } = service;
   if (spec.type !== 'LoadBalancer' || metadata.deletionTimestamp !== undefined) return false;
@@ -94,7 +102,10 @@ function isOurs(service: Service): boolean {
   return allottedAddresses(service).length > 0 || (status.loadBalancer?.ingress ?? []).length === 0;
 }
 
-/** `message`: why it lacks one. Who cannot have the address that it asks for has none. */
+/**
+ * Returns the Service's addresses, with a `message` if one could not be allocated. A Service whose requested
+ * loadBalancerIP is unavailable gets no address at all.
+ */
 function addressesFor(
   service: Service,
   pool: AddressPool,
@@ -127,22 +138,24 @@ function whyNot(
   { pool, taken, families }: { pool: AddressPool; taken: ReadonlySet<string>; families: readonly Family[] },
 ): string | undefined {
   if (pool.length === 0) return whyNone(pool, 4);
-  if (!isInPool(pool, wish))
-    return `spec.loadBalancerIP: ${wish} is not among the addresses for load balancers`;
+  if (!isInPool(pool, wish)) return `spec.loadBalancerIP: ${wish} is not in the load balancer address pool`;
   if (!families.some((family) => family === familyOf(wish)))
-    return `spec.loadBalancerIP: ${wish} is of none of the service's ipFamilies`;
-  return taken.has(wish) ? `spec.loadBalancerIP: ${wish} is taken` : undefined;
+    return `spec.loadBalancerIP: ${wish} does not match any of the Service's ipFamilies`;
+  return taken.has(wish) ? `spec.loadBalancerIP: ${wish} is already in use` : undefined;
 }
 
 function whyNone(pool: AddressPool, family: Family): string {
   const { length } = partOfFamily(pool, family);
   const which = length === pool.length ? 'addresses' : `${familyNames[family]} addresses`;
   return length === 0
-    ? `the cluster has no ${which} for load balancers: say which (--load-balancer-addresses)`
-    : `all ${which} for load balancers are taken (--load-balancer-addresses)`;
+    ? `the cluster has no ${which} for load balancers; configure them with --load-balancer-addresses`
+    : `all ${which} for load balancers are in use; add more with --load-balancer-addresses`;
 }
 
-/** One that is on the links of most of the addresses; undefined when no node that could is on any. */
+/**
+ * Returns the node that should announce the addresses: one whose subnets contain the most of them. Returns
+ * undefined if no eligible node's subnets contain any.
+ */
 function chooseNode(
   service: Service,
   addresses: readonly string[],

@@ -1,6 +1,7 @@
 /**
- * Which nodes could answer for addresses: those that are ready and heard. One that answers already renews its lease so often
- * that its end shows within seconds (answersForSeconds), long before the node is given up.
+ * Tracks which nodes can announce load balancer addresses: those that are Ready and renewing their lease. A
+ * node that already announces an address renews its lease more often (see `answersForSeconds`), so its
+ * failure is detected within seconds, long before the node is marked unreachable.
  */
 
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';
@@ -14,17 +15,20 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type Heartbeat, hearingOf, observeHeartbeat, restarted } from '../node-lifecycle/heartbeats.ts';
 import type { AnsweringNode } from './decide.ts';
 
-/** As Kubernetes calls it: load balancers leave such a node out. */
+/** The standard Kubernetes label that excludes a node from load balancers. */
 const excludingLabel = 'node.kubernetes.io/exclude-from-external-load-balancers';
 
-/** After a longer pause between two looks, silence says nothing. */
+/**
+ * If the controller itself paused for longer than this between polls, missed heartbeats are not held against
+ * nodes.
+ */
 const longestPauseMs = 2_500;
 
 export class HeardNodes {
   #heartbeats: ReadonlyMap<string, Heartbeat> = new Map();
   #lookedMs = Number.NEGATIVE_INFINITY;
 
-  /** `nowMs`: monotonic. */
+  /** Updates the heartbeats and returns the eligible nodes. `nowMs` is monotonic time. */
   look(nodes: readonly Node[], leaseOf: (node: string) => Lease | undefined, nowMs: number): AnsweringNode[] {
     const isPaused = nowMs - this.#lookedMs > longestPauseMs;
     this.#lookedMs = nowMs;

@@ -1,8 +1,10 @@
 /**
- * The load balancer controller: gives services of type LoadBalancer an address of the cluster's pool, and says which node
- * answers for it. It looks at all of them together, as they share the pool, and while nodes answer, once a second at these.
+ * The load balancer controller allocates addresses from the cluster's pool to Services of type LoadBalancer,
+ * and assigns the node that announces each. All Services are reconciled together because they share the pool.
+ * While any exist, node heartbeats are checked once a second.
  *
- * That no two services ever have one address is seen to by the transaction that writes it (api/server/writes/claims.ts).
+ * The API server's write transaction guarantees that no two Services have the same address (see
+ * api/server/writes/claims.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
@@ -28,14 +30,17 @@ import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
 import { HeardNodes } from './heard-nodes.ts';
 
-/** All services are one piece of work. */
+/** The only reconcile key: all Services are reconciled together. */
 const everything = 'all';
 const lookMs = 1_000;
 
-/** `given`: what the flag says, where no record does. */
+/**
+ * Returns the controller. `given` is the pool from the command line flag, used if the pool's ConfigMap
+ * specifies none.
+ */
 export const loadBalancerController = (given?: AddressPool) => {
   const nodes = new HeardNodes();
-  /** What was said last of services that wait, by uid: not to say it with every look. */
+  /** The last warning for each pending Service, by UID. Avoids repeating the event on every reconcile. */
   const told = new Map<string, string>();
   const toEverything = () => [everything];
   return controller(Service)
@@ -84,7 +89,9 @@ export const loadBalancerController = (given?: AddressPool) => {
     });
 };
 
-/** Or it was, and its status still says so. */
+/**
+ * Returns whether the Service is a LoadBalancer, or was one and still has an address or a pending condition.
+ */
 function isBalanced(service: Service | undefined): boolean {
   if (!service) return false;
   const isPending = isConditionTrue(service.status.conditions, pendingCondition);
@@ -114,7 +121,10 @@ function endpointNodes(service: Service, { cache }: Caches): Set<string> {
   return new Set(ready.flatMap(({ nodeName }) => nodeName ?? []));
 }
 
-/** What the cluster's own record says; one that is no list of addresses counts as none, and an event says so. */
+/**
+ * Returns the pool from the cluster's ConfigMap. An invalid value is reported in an event and treated as an
+ * empty pool.
+ */
 function poolOf({ cache, events }: Pick<ReconcileContext, 'cache' | 'events'>): AddressPool | undefined {
   const record = cache(ConfigMap).get(keyOf({ metadata: poolRecord }));
   if (record?.data?.['addresses'] === undefined) return undefined;
@@ -132,8 +142,9 @@ interface Refused {
 }
 
 /**
- * One that fails keeps no other from its address; it is tried again. Gives those that the API refuses: it may go on doing so, and
- * nodes are to be looked at as often as before.
+ * Applies all steps, even if some fail, and then throws the first transient error so that the reconcile is
+ * retried. Writes that the API server rejects are returned instead: a rejection may be permanent, and backing
+ * off would slow down the node heartbeat checks.
  */
 async function writeAll(steps: readonly BalancerStep[], context: ReconcileContext): Promise<Refused[]> {
   const refused: Refused[] = [];
@@ -141,14 +152,18 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
       if (!isRefusal(error)) failures.push(error);
-      // An event says why it waits all the same.
+      // A rejected condition update is not reported, because an event already explains why the Service is
+      // pending.
       else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
     });
   if (failures.length > 0) throw failures[0];
   return refused;
 }
 
-/** Whether the node has renewed its lease since this cache heard of it: then it may be the cache that is deaf. */
+/**
+ * Returns whether the node's lease on the API server differs from the cached one. If so, the cache may be
+ * stale and the node still healthy.
+ */
 async function hasSpoken(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
   const key = { namespace: nodeLeaseNamespace, name };
   try {
@@ -177,14 +192,18 @@ async function write(step: BalancerStep, context: ReconcileContext): Promise<voi
   if (before !== undefined && before !== node && (await hasSpoken(before, context))) return;
   await client.updateStatus(Service, balanced(service, { addresses, node }, clock.now()));
   for (const address of addresses.filter((each) => !allottedAddresses(service).includes(each)))
-    events.record(service, { type: 'Normal', reason: 'IPAllocated', message: `its address is ${address}` });
+    events.record(service, {
+      type: 'Normal',
+      reason: 'IPAllocated',
+      message: `allocated load balancer address ${address}`,
+    });
   const all = addresses.join(' and ');
-  const message = node ? `node ${node} answers for ${all}` : whyNobodyAnswers(service, all);
+  const message = node ? `node ${node} announces ${all}` : whyNobodyAnswers(service, all);
   events.record(service, { type: node ? 'Normal' : 'Warning', reason: 'NodeAssigned', message });
 }
 
 function whyNobodyAnswers({ spec }: Service, address: string): string {
   return spec.externalTrafficPolicy === 'Local'
-    ? `no node on the link of ${address} has a ready endpoint, as externalTrafficPolicy Local wants it`
-    : `no node that could answer for ${address} is on its link: route it to the nodes`;
+    ? `cannot announce ${address}: externalTrafficPolicy is Local, and no node on that subnet has a ready endpoint`
+    : `cannot announce ${address}: no eligible node is on that subnet; configure your router to route it to the nodes`;
 }

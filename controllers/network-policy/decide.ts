@@ -1,4 +1,4 @@
-/** Which addresses the pods have that a rule of a network policy names by their labels. Pure. */
+/** Computes the addresses of the pods that a NetworkPolicy rule selects by label. Has no side effects. */
 import { elementsOf, namedPort, type PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { Namespace, Task } from '../../api/kinds/resources.ts';
 import { type FamilyName, familyNames, familyOf } from '../../lib/ip-address.ts';
@@ -9,7 +9,10 @@ export interface Population {
   tasksIn: (namespace: string) => readonly Task[];
 }
 
-/** For slices: those of an IP family are together, and where the rule names a port, those that have the same number for it. */
+/**
+ * Returns the peers' addresses as EndpointSlice groups: one per IP family and, if the rule uses a named port,
+ * per port number.
+ */
 export function peerAddresses(group: PeerGroup, { namespaces, tasksIn }: Population): EndpointGroup[] {
   const found = new Map<string, { addressType: FamilyName; number: number | undefined; all: Set<string> }>();
   const places =

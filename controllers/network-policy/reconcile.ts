@@ -1,6 +1,7 @@
 /**
- * The network policy controllers. The first finds the addresses of the pods that rules name by labels, once for all rules that name
- * the same, and keeps them in EndpointSlices for the agents. The second says once when a policy selects tasks for which it cannot hold.
+ * The network policy controllers. `network-peers` resolves the label selectors in rules to pod addresses,
+ * once per distinct selector, and publishes them in EndpointSlices for the node agents.
+ * `network-policy-notices` warns once if a policy selects tasks on which it cannot be enforced.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { systemNamespace } from '../../api/kinds/names.ts';
@@ -27,14 +28,16 @@ import { peerAddresses } from './decide.ts';
 
 const peersManager = 'network-policy-controller.gantry.dev';
 const byGroup = 'peer-group';
-/** Where the pods of a policy's rules may be: a namespace, or `*` for those that are chosen by labels. */
+/**
+ * Indexes policies by the namespace of their peers, or by `*` if a namespace selector chooses the namespaces.
+ */
 const byPlace = 'peer-place';
 const anywhere = '*';
 
-/** A group is large, and many of its pods may be changing. */
+/** How long to batch changes. A peer group can be large, and many of its pods may change at once. */
 const gatherMs = 50;
 
-/** Objects of a cache never change. */
+/** Memoizes each policy's peer groups. This is safe because cached objects are immutable. */
 const known = new WeakMap<NetworkPolicy, ReadonlyMap<string, PeerGroup>>();
 
 function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {
@@ -43,7 +46,7 @@ function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {
   return groups;
 }
 
-/** Its keys are ids of groups. */
+/** Maintains the EndpointSlices of each peer group. The reconcile keys are peer group IDs. */
 export const networkPeersController = controller(NetworkPolicy)
   .when(() => false)
   .index(NetworkPolicy, byGroup, (policy) => [...peersOf(policy).keys()])
@@ -85,7 +88,7 @@ function groupsAt(place: string, { cache }: Caches): Map<string, PeerGroup> {
   );
 }
 
-/** Those the task is in. */
+/** Returns the IDs of the peer groups that contain the task. */
 function groupsWith(task: Task, caches: Caches): string[] {
   const { namespace = '' } = task.metadata;
   const labels = caches.cache(Namespace).get(namespace)?.metadata.labels ?? {};
@@ -115,7 +118,10 @@ async function reconcilePeers(id: string, { cache, client }: ReconcileContext): 
 
 const maxTold = 10_000;
 
-/** One event for a policy, however many such tasks come; another when the policy is changed. */
+/**
+ * Warns if a policy selects host-network tasks. Records one event per generation of the policy, however many
+ * such tasks there are.
+ */
 export const sharedNetworkNotices = () => {
   const told = new RecentMap<string, number>(maxTold);
   return controller(NetworkPolicy)
@@ -138,7 +144,7 @@ export const sharedNetworkNotices = () => {
         .find((each) => sharesNetwork(each) && selects(policy, each));
       if (!task) return;
       told.set(uid, generation);
-      const message = `does not hold for tasks that share the network of their node, such as ${task.metadata.name}: with hostNetwork: false they have an address of their own`;
+      const message = `this policy is not enforced for tasks that use the host network, such as ${task.metadata.name}; set hostNetwork: false to give them their own address`;
       events.record(policy, { type: 'Warning', reason: 'SharedNetwork', message });
     });
 };

@@ -1,31 +1,40 @@
-/** The ranges that nodes get their parts of, as the flags of the controllers say them. */
+/** Parses the cluster CIDR flags, which define the ranges that node subnets are allocated from. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { type AddressRange, parseRanges, rangeBits, rangeFamily } from '../../lib/ip-address.ts';
 
-/** Of one family. */
+/** The cluster CIDR of one IP family. */
 export interface ClusterRange {
-  /** All addresses that can be allotted. */
+  /** The whole range that node subnets are allocated from. */
   range: AddressRange;
-  /** Addresses of a part. */
+  /** The number of addresses in each node's subnet. */
   partSize: bigint;
 }
 
-/** 4096 parts. Neither Docker, Podman nor the usual Kubernetes has its networks there. */
+/**
+ * The default flag values, which allow 4096 node subnets. The range does not overlap the default networks of
+ * Docker, Podman or common Kubernetes setups.
+ */
 export const usualClusterRange = {
   clusterCidr: '10.64.0.0/12',
   nodeCidrMaskSize: '24',
   nodeCidrMaskSizeIpv6: '64',
 };
 
-/** Smaller parts have no room for the node, a task and what a network sets aside. */
+/**
+ * The flag and limits for each IP family. A subnet smaller than `longestMask` cannot hold the node, one task
+ * and the reserved addresses.
+ */
 const families = {
   4: { flag: 'node-cidr-mask-size', field: 'nodeCidrMaskSize', bits: 32, longestMask: 29 },
   6: { flag: 'node-cidr-mask-size-ipv6', field: 'nodeCidrMaskSizeIpv6', bits: 128, longestMask: 125 },
 } as const;
 const mostParts = 65_536n;
 
-/** In the order in which nodes get them. Throws ApiError BadRequest naming the flag. */
+/**
+ * Returns the cluster CIDRs, in the order in which they appear in a node's podCIDRs. Throws ApiError
+ * BadRequest, naming the flag, if a value is invalid.
+ */
 export function readClusterRanges(flags: typeof usualClusterRange): ClusterRange[] {
   let ranges: AddressRange[];
   try {
@@ -45,10 +54,12 @@ function partSizeOf(range: AddressRange, flags: typeof usualClusterRange): bigin
   const [bits, least] = [Number(given), rangeBits(range)];
   if (!/^\d{1,3}$/.test(given) || bits > longestMask || bits < least)
     return refuse(
-      `must be a whole number from ${least}, as in --cluster-cidr, to ${longestMask}, not ${given}`,
+      `must be an integer between ${least} (the prefix length of --cluster-cidr) and ${longestMask}, but is ${given}`,
     );
   const partSize = 1n << BigInt(allBits - bits);
   if (range.size / partSize > mostParts)
-    return refuse(`would make more than ${mostParts} parts of ${flags.clusterCidr}`);
+    return refuse(
+      `would split ${flags.clusterCidr} into more than ${mostParts} node subnets; use a shorter prefix length or a smaller --cluster-cidr`,
+    );
   return partSize;
 }

@@ -1,10 +1,12 @@
 /**
- * Which node has which part of the cluster's addresses for its tasks. Pure. A node that brings a range of its own keeps it,
- * and one that was allotted a part keeps that for as long as there is the node. The families of addresses are decided on one by one:
- * a node gets a part of each that the cluster and itself have addresses of.
+ * Allocates a subnet of the cluster CIDR to each node, for its tasks. A node that registers with its own
+ * subnet keeps it, and an allocated subnet stays with its node for as long as the node exists. Each IP family
+ * is handled separately: a node gets one subnet for each family that both the cluster and the node have. Pure
+ * functions.
  *
- * Invariant: no two ranges on record overlap, and none that a node brings lies outside of the cluster's. All agents send there
- * what is for these addresses, and a stolen node must not get what is for others.
+ * Invariant: recorded subnets never overlap, and a node's own subnet is recorded only if it lies inside the
+ * cluster CIDR. All agents route traffic by these records, so a compromised node must not be able to attract
+ * traffic meant for others.
  */
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import {
@@ -32,9 +34,9 @@ interface Problem {
 }
 
 export interface RangePlan {
-  /** For the record. */
+  /** The subnets to store in the node ranges ConfigMap. */
   ranges: NodeRange[];
-  /** For nodes that do not know theirs yet: one of each family. */
+  /** The subnets to write to nodes that have no podCIDR yet, one per IP family. */
   allotted: { node: Node; ranges: string[] }[];
   problems: Problem[];
 }
@@ -56,7 +58,8 @@ export function decideRanges(
     decideFamily({ family, nodes, recorded, cluster: clusters[first.indexOf(family)] }),
   );
   const problems = plans.flatMap((plan) => plan.problems);
-  // What a node has is not extended later: it waits until it can have all.
+  // A node's podCIDRs cannot be extended later, so the node waits until subnets of all its families are
+  // available.
   const lacking = new Set(problems.flatMap(({ node }) => (isWaiting(node) ? [node.metadata.name] : [])));
   const allotted = nodes.flatMap((node) => {
     if (lacking.has(node.metadata.name)) return [];
@@ -72,7 +75,7 @@ export function decideRanges(
       ...strangers.map((node) => ({
         node,
         reason: 'CIDRNotAvailable',
-        message: `the node has no address of the family of ${clusters.map(({ range }) => rangeText(range)).join(' or ')} (--cluster-cidr of the controllers)`,
+        message: `cannot allocate a task subnet: the node has no address in the IP family of ${clusters.map(({ range }) => rangeText(range)).join(' or ')} (the controllers' --cluster-cidr)`,
       })),
     ],
   };
@@ -82,7 +85,7 @@ interface FamilyView {
   family: Family;
   nodes: readonly Node[];
   recorded: readonly NodeRange[];
-  /** Absent: the controllers have no addresses of this family. */
+  /** The cluster CIDR of this IP family, or undefined if there is none. */
   cluster: ClusterRange | undefined;
 }
 
@@ -108,7 +111,8 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
     const said = rangesOf(node);
     const own = said.find(ofFamily);
     if (range !== undefined && own === range) take(node, range);
-    // Recorded by somebody who did not come to tell the node; its agent may use it already.
+    // An earlier reconcile recorded the subnet but did not update the Node. The agent may already be using
+    // it.
     else if (range !== undefined && said.length === 0 && wantsRange(node)) {
       take(node, range);
       plan.allotted.set(node, range);
@@ -129,7 +133,7 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
       take(node, range);
       plan.allotted.set(node, range);
     } else {
-      const message = `no addresses are left for its tasks in ${rangeText(cluster.range)} (--cluster-cidr of the controllers)`;
+      const message = `cannot allocate a task subnet: ${rangeText(cluster.range)} (the controllers' --cluster-cidr) has no free subnets left`;
       plan.problems.push({ node, reason: 'CIDRNotAvailable', message });
     }
   }
@@ -142,34 +146,40 @@ interface Surroundings {
   nodes: readonly Node[];
 }
 
-/** Why nobody is sent there whose packets are for this range, which a node brings. */
+/**
+ * Validates a subnet that a node registered with. Returns the reason why agents must not route to it, if
+ * there is one.
+ */
 function problemOf(
   range: AddressRange,
   { cluster, taken, nodes }: Surroundings,
 ): { reason: string; message: string } | undefined {
   const refuse = (reason: string, why: string) => ({
     reason,
-    message: `agents make no routes to its tasks: ${rangeText(range)} ${why}`,
+    message: `other nodes will not route traffic to this node's tasks: its subnet ${rangeText(range)} ${why}`,
   });
   if (!cluster)
-    return refuse('CIDROutside', 'is of a family that --cluster-cidr of the controllers does not have');
+    return refuse(
+      'CIDROutside',
+      "belongs to an IP family that the controllers' --cluster-cidr does not include",
+    );
   const { range: all } = cluster;
   if (range.base < all.base || range.base + range.size > all.base + all.size)
-    return refuse('CIDROutside', `is not in ${rangeText(all)} (--cluster-cidr of the controllers)`);
+    return refuse('CIDROutside', `is outside ${rangeText(all)} (the controllers' --cluster-cidr)`);
   const other = taken.find((each) => overlap(each.range, range));
-  if (other) return refuse('CIDROverlaps', `overlaps the addresses of node ${other.node}`);
+  if (other) return refuse('CIDROverlaps', `overlaps the subnet of node ${other.node}`);
   const machine = nodes.find((node) =>
     machineRange(node, rangeFamily(range)).some((each) => overlap(each, range)),
   );
-  return machine && refuse('CIDROverlaps', `has the address of machine ${machine.metadata.name} in it`);
+  return machine && refuse('CIDROverlaps', `contains the address of node ${machine.metadata.name}`);
 }
 
-/** What of a node the decision looks at. */
+/** Returns the node fields that subnet allocation depends on. */
 export function rangeFacts(node: Node): unknown[] {
   return [rangesOf(node), internalAddress(node, 4), internalAddress(node, 6), isWaiting(node)];
 }
 
-/** What the Node says that its tasks have. */
+/** Returns the node's podCIDR and podCIDRs, without duplicates. */
 function rangesOf({ spec: { podCIDR, podCIDRs } }: Node): string[] {
   return podCIDR === undefined ? [] : [...new Set([podCIDR, ...(podCIDRs ?? [])])];
 }
@@ -189,13 +199,19 @@ function wantsRange(node: Node): boolean {
   return isWaiting(node) || isConditionTrue(node.status.conditions, taskNetworksCondition);
 }
 
-/** The machine's own address: a part that has it would take that machine's neighbours from the node that has the part. */
+/**
+ * Returns the node's own address as a range. A task subnet must not contain it, or the subnet's node could no
+ * longer reach the hosts on that network.
+ */
 function machineRange(node: Node, family: Family): AddressRange[] {
   const range = rangeOfAddress(internalAddress(node, family) ?? '');
   return range ? [range] : [];
 }
 
-/** Behind the last that is taken first: what a node had that is gone comes last, as its tasks may still run there. */
+/**
+ * Yields free subnets, starting after the highest one in use. The subnets of deleted nodes are thereby reused
+ * last, because their tasks may still be running.
+ */
 function* freeParts(
   { range, partSize }: ClusterRange,
   taken: readonly AddressRange[],

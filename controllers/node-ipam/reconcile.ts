@@ -1,9 +1,9 @@
 /**
- * The node IPAM controller: gives each node that waits for one its part of the cluster's addresses, for its tasks, and records
- * the ranges of all nodes where their agents see them.
+ * The node IPAM controller allocates a task subnet from the cluster CIDR to each node that requests one. It
+ * records the subnets of all nodes in a ConfigMap that the agents read.
  *
- * The record is written first, on condition that nobody else did: so no part is ever given twice, whatever the caches are
- * behind with and whoever led before.
+ * The ConfigMap is written before the nodes, with optimistic concurrency. A subnet is therefore never
+ * allocated twice, even with stale caches or after a change of leader.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nodeRanges, nodeRangesData, readNodeRanges } from '../../api/kinds/nodes/node-ranges.ts';
@@ -40,7 +40,7 @@ async function reconcileRanges(
   const recorded = readNodeRanges(record?.data);
   const nodes = cache(Node).list();
   const missing = recorded.filter(({ node }) => !cache(Node).get(node));
-  // The record may know of a node that this cache has not heard of yet.
+  // The ConfigMap may list a node that this cache has not observed yet.
   for (const { node } of missing) if (await nodeExists(node, client)) return;
   const { ranges, allotted, problems } = decideRanges(nodes, recorded, clusters);
   await write(client, record, nodeRangesData(ranges));

@@ -1,6 +1,6 @@
 /**
- * Calls to addresses that users of a namespace name: where they lead, and whether they may. The control plane makes them, and
- * must not lend the users its place in the network.
+ * Resolves and authorizes outgoing connections to user-supplied addresses, such as webhooks and probes. The
+ * control plane makes these connections, and must not give users its own network access (SSRF).
  */
 import type { LookupFunction } from 'node:net';
 import { selects } from '../../api/kinds/networking/policies/isolation.ts';
@@ -23,9 +23,15 @@ import { messageOf } from '../../lib/errors.ts';
 import { listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
-  /** Of a service of the cluster: a task that answers for it; undefined: the host is what it says. Throws ApiError for what may not be called. */
+  /**
+   * Returns a ready task if the host is a Service name, or undefined if the host should be used as is. Throws
+   * ApiError if the destination is not allowed.
+   */
   targetOf: (host: string, port: number) => Target | undefined;
-  /** For connections to that port of hosts that are what they say. */
+  /**
+   * Returns a DNS lookup function that rejects forbidden addresses, for connections to this port on hosts
+   * that are not Services.
+   */
   lookupFor: (port: number) => LookupFunction;
 }
 
@@ -33,7 +39,7 @@ export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | '
   namespace: string;
 }
 
-/** What the caller's controller has to read. */
+/** The kinds that a controller must cache in order to use `outgoing`. */
 export const outgoingReads: readonly Resource<KubeObject>[] = [
   Node,
   EndpointSlice,
@@ -66,7 +72,10 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
   };
 }
 
-/** Of other namespaces' tasks that a policy opens to some alone: their nodes may let this machine through. */
+/**
+ * Returns the addresses of tasks in other namespaces that an ingress NetworkPolicy protects. They are blocked
+ * here because their nodes may let the control plane's traffic through.
+ */
 function closedAddresses(namespace: string, { cache }: Caches): string[] {
   return cache(NetworkPolicy)
     .list()
@@ -80,7 +89,7 @@ function closedAddresses(namespace: string, { cache }: Caches): string[] {
     );
 }
 
-/** Of the nodes, and of the API servers. */
+/** Returns the addresses of the nodes and the API servers. */
 function machineAddresses({ cache }: Caches): string[] {
   const nodes = cache(Node).list();
   const servers = cache(EndpointSlice)
@@ -92,7 +101,10 @@ function machineAddresses({ cache }: Caches): string[] {
   ];
 }
 
-/** Whether a task on the network of the node with this address says that it listens there, as the way in does: for everybody. */
+/**
+ * Returns whether a host-network task on the node with this address declares this port, as the ingress proxy
+ * does. Such a port is considered public.
+ */
 function isOffered({ address, port }: { address: string; port: number }, { cache }: Caches): boolean {
   const nodes = cache(Node)
     .list()
@@ -108,7 +120,7 @@ function isOffered({ address, port }: { address: string; port: number }, { cache
   );
 }
 
-/** Of a URL, also where it does not say it. */
+/** Returns the URL's port, or the default port of its scheme. */
 export function portOf({ port, protocol }: URL): number {
   return port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port);
 }

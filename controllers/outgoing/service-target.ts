@@ -1,4 +1,7 @@
-/** Which task answers for a service of the cluster: the machine that calls it does not know the names that tasks use. */
+/**
+ * Resolves a Service name to one of its ready tasks. This is needed because the control plane's machine does
+ * not use the cluster DNS.
+ */
 import { Service, Task } from '../../api/kinds/resources.ts';
 import { targetPortNumber, taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
@@ -10,13 +13,15 @@ import { isMember } from '../endpoints/wanted.ts';
 export interface Target {
   address: string;
   port: number;
-  /** Whether the task says that it listens there: then it does not matter that the address is its node's. */
+  /**
+   * Whether the task declares this port. If so, the connection is allowed even if the address is the node's.
+   */
   isDeclared: boolean;
 }
 
 /**
- * Of `inbox` in the namespace itself, or `inbox.NAMESPACE.svc`; undefined: it is no name of a service. Throws ApiError when there
- * is none, or none of its tasks is ready.
+ * Resolves `NAME` (in the caller's namespace) or `NAME.NAMESPACE.svc`. Returns undefined if the host is not a
+ * Service name. Throws ApiError if the Service or port does not exist, or if no task is ready.
  */
 export function serviceTarget(
   { host, port }: { host: string; port: number },
@@ -28,7 +33,7 @@ export function serviceTarget(
   const service = cache(Service).get({ namespace: other, name });
   const wanted = service?.spec.ports?.find((each) => each.port === port);
   if (!service || !wanted)
-    throw new ApiError('NotFound', `there is no service ${other}/${name} with port ${port}`);
+    throw new ApiError('NotFound', `Service ${other}/${name} with port ${port} not found`);
   const { targetPort = port, protocol } = wanted;
   for (const task of cache(Task).list(other)) {
     if (!isMember(service, task) || !isServing(task)) continue;
@@ -37,10 +42,10 @@ export function serviceTarget(
     if (address === undefined || number === undefined) continue;
     return { address, port: number, isDeclared: listensAt(task, number) };
   }
-  throw new ApiError('ServiceUnavailable', `service ${other}/${name} has no task that is ready`);
+  throw new ApiError('ServiceUnavailable', `Service ${other}/${name} has no ready endpoints`);
 }
 
-/** Whether it says so. */
+/** Returns whether one of the task's containers declares this port. */
 export function listensAt({ spec }: Task, port: number): boolean {
   const ports = spec.containers.flatMap((container) => container.ports ?? []);
   return ports.some((each) => listeningPort(each, spec) === port);

@@ -1,11 +1,11 @@
-/** Looks a name up, at a server of one's choice. */
+/** The DNS check of a Probe: looks up a name, optionally on a specific DNS server. */
 import { Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { dnsServerOf } from '../../api/kinds/probes/dns-server.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import type { Outgoing } from '../outgoing/outgoing.ts';
 
-/** Gives what is wrong. */
+/** Performs the lookup. Returns an error message if the check fails, or undefined if it passes. */
 export async function askDns(
   { name, type, answer, server }: NonNullable<Probe['spec']['dns']>,
   { outgoing, signal }: { outgoing: Outgoing; signal: AbortSignal },
@@ -13,7 +13,7 @@ export async function askDns(
   const resolver = new Resolver({ tries: 1 });
   if (server !== undefined) {
     const known = dnsServerOf(server);
-    if (!known) return `the server ${JSON.stringify(server)} is no address`;
+    if (!known) return `DNS server ${JSON.stringify(server)} is not a valid IP address`;
     const { address, port } = known;
     outgoing.targetOf(address, port);
     resolver.setServers([isIP(address) === 6 ? `[${address}]:${port}` : `${address}:${port}`]);
@@ -24,16 +24,19 @@ export async function askDns(
     const found: unknown = await resolver.resolve(name, type);
     const texts = (Array.isArray(found) ? found : [found]).map(textOf);
     if (answer === undefined || texts.includes(answer)) return undefined;
-    return `the answers are ${texts.slice(0, 5).join(', ')}, not ${answer}`;
+    return `the DNS lookup returned ${texts.slice(0, 5).join(', ')}, expected ${answer}`;
   } finally {
     signal.removeEventListener('abort', cancel);
   }
 }
 
-/** As zone files write them, without the last dot: `10 mail.example.com`, `0 5 80 web.example.com`. */
+/**
+ * Formats a DNS record as in a zone file, without the trailing dot: `10 mail.example.com`, `0 5 80
+ * web.example.com`.
+ */
 function textOf(record: unknown): string {
   if (typeof record === 'string') return record;
-  // A text comes in pieces of 255 bytes.
+  // A TXT record arrives in chunks of up to 255 bytes.
   if (Array.isArray(record)) return record.join('');
   const { priority, weight, port, exchange, name } = record as Record<string, string | number | undefined>;
   return [priority, weight, port, exchange ?? name].filter((part) => part !== undefined).join(' ');

@@ -1,4 +1,4 @@
-/** Asks what a probe names, as one of its clients would, and says how that went. */
+/** Runs one check of a Probe's target (HTTP, TCP, gRPC or DNS) as a client would, and reports the result. */
 import type { IncomingMessage } from 'node:http';
 import { request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
@@ -15,10 +15,10 @@ import { askDns } from './ask-dns.ts';
 
 export interface Answer {
   isGood: boolean;
-  /** Why not. */
+  /** Why the check failed. */
   message?: string;
   latencyMs: number;
-  /** RFC 3339; of who was asked over TLS. */
+  /** When the target's TLS certificate expires, in RFC 3339 format. Set only for checks over TLS. */
   certificateEndTime?: string;
 }
 
@@ -31,7 +31,7 @@ export interface Asking {
 const maxRedirects = 5;
 const maxTextBytes = 1024 * 1024;
 
-/** Never throws, but when `signal` has aborted. */
+/** Runs the check. Failures are returned in the result; the function throws only if `signal` is aborted. */
 export async function ask(spec: Probe['spec'], { outgoing, clock, signal }: Asking): Promise<Answer> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(spec.timeoutSeconds * 1000)]);
   const startMs = clock.monotonicMs();
@@ -48,7 +48,7 @@ export async function ask(spec: Probe['spec'], { outgoing, clock, signal }: Aski
     };
   } catch (error) {
     signal.throwIfAborted();
-    const message = limit.aborted ? `no answer within ${spec.timeoutSeconds} s` : wordsOf(messageOf(error));
+    const message = limit.aborted ? `no response within ${spec.timeoutSeconds} s` : wordsOf(messageOf(error));
     return { isGood: false, message, latencyMs: Math.round(clock.monotonicMs() - startMs), ...told };
   }
 }
@@ -63,7 +63,7 @@ function problemOf({ http, tcp, grpc, dns }: Probe['spec'], means: Means): Promi
   if (http) return askHttp(http, means);
   if (tcp) return askTcp(tcp, means);
   if (grpc) return askGrpc(grpc, means);
-  return dns ? askDns(dns, means) : Promise.resolve('asks nothing');
+  return dns ? askDns(dns, means) : Promise.resolve('the probe specifies none of http, tcp, grpc and dns');
 }
 
 async function askTcp(
@@ -97,10 +97,15 @@ async function askGrpc(
   const { checkGrpcHealth } = await import('../../client/transport/grpc-health.ts');
   const place = target.address.includes(':') ? `[${target.address}]` : target.address;
   const status = await checkGrpcHealth({ address: `${place}:${target.port}`, service }, signal);
-  return status === 'SERVING' ? undefined : `${service || 'the server'} is ${status}`;
+  return status === 'SERVING'
+    ? undefined
+    : `the gRPC health status of ${service || 'the server'} is ${status}`;
 }
 
-/** The library resolves names by itself, and would ask nobody whether it may go there. */
+/**
+ * Resolves the host through the address guard. The gRPC library would resolve it on its own and bypass the
+ * guard.
+ */
 async function addressOf(host: string, lookup: LookupFunction): Promise<string> {
   return isIP(host) ? host : ((await promisify(lookup)(host, {})) as string);
 }
@@ -116,13 +121,13 @@ async function askHttp(http: HttpSpec, means: Means): Promise<string | undefined
     if (!isMeant && status >= 300 && status < 400 && URL.canParse(headers.location ?? '', url.href)) {
       answer.destroy();
       url = new URL(headers.location ?? '', url);
-      if (!/^https?:$/.test(url.protocol)) return 'redirects to what is no page';
+      if (!/^https?:$/.test(url.protocol)) return 'redirected to a URL that is not http or https';
       continue;
     }
     const hasText = !isMeant || http.text === undefined || (await contains(answer, http.text));
     answer.destroy();
-    if (!isMeant) return `answered with ${status}`;
-    return hasText ? undefined : `the answer does not contain ${JSON.stringify(http.text)}`;
+    if (!isMeant) return `the target responded with HTTP ${status}`;
+    return hasText ? undefined : `the response body does not contain ${JSON.stringify(http.text)}`;
   }
   return `more than ${maxRedirects} redirects`;
 }
@@ -144,14 +149,14 @@ function getOnce(
   };
   return new Promise((resolve, reject) => {
     const request = (isSecure ? secureRequest : plainRequest)(url, options, resolve);
-    // Also after the answer has begun: nobody else listens.
+    // Keep this listener after the response starts, because no other handles the request's errors.
     request.on('error', reject);
     if (isSecure)
       request.once('socket', (socket) => {
         socket.once('secureConnect', () => {
           const endMs = Date.parse((socket as TLSSocket).getPeerCertificate().valid_to);
           if (Number.isNaN(endMs)) return;
-          // Behind redirects there may be several: the first to end counts.
+          // Redirects can involve several certificates. Report the one that expires first.
           const ends = [timestamp(endMs), told.certificateEndTime].filter((end) => end !== undefined);
           told.certificateEndTime = ends.sort()[0]!;
         });
@@ -160,7 +165,7 @@ function getOnce(
   });
 }
 
-/** Reads no further than it has to. */
+/** Returns whether the first `maxTextBytes` of the response body contain the text. Reads no further. */
 async function contains(answer: IncomingMessage, text: string): Promise<boolean> {
   const chunks: Buffer[] = [];
   let bytes = 0;

@@ -1,6 +1,7 @@
 /**
- * Asks what probes name, each at its intervals, and writes what came of it: at once when that is news, else once a minute. What
- * is not written yet is lost with the process: a minute of answers, which are then neither good nor bad.
+ * The probe controller checks each Probe's target at its interval. It writes the status immediately when the
+ * state changes, and otherwise once a minute. A crash loses up to a minute of unwritten results, which then
+ * count as neither successes nor failures.
  */
 import { Probe } from '../../api/kinds/resources.ts';
 import {
@@ -23,12 +24,12 @@ interface Known {
   uid: string | undefined;
   generation: number | undefined;
   status: ProbeStatus;
-  /** On the monotonic clock, as is `writtenMs`. */
+  /** The time of the last check. Like `writtenMs`, it uses the monotonic clock. */
   askedMs: number;
   writtenMs: number;
 }
 
-/** Those that do not answer hold up no others. */
+/** The number of concurrent checks. It is high so that unresponsive targets do not delay other probes. */
 const concurrency = 256;
 const writeMs = 60_000;
 
@@ -73,14 +74,18 @@ async function look(
   const isNews = status.state !== stored.state || status.observedGeneration !== stored.observedGeneration;
   const writtenMs = known?.writtenMs ?? Number.NEGATIVE_INFINITY;
   const asked = { uid, generation, status, askedMs, writtenMs };
-  // First: it counts, and is not asked again sooner, also when it cannot be written now.
+  // Remember the result before writing, so that it counts and the check is not repeated early even if the
+  // write fails.
   memory.set(key, asked);
   const isDue = clock.monotonicMs() - writtenMs >= writeMs;
   if ((isNews || isDue) && (await write(probe, status, context))) asked.writtenMs = askedMs;
   return { requeueAfterMs: Math.max(1, askedMs + periodMs - clock.monotonicMs()) };
 }
 
-/** Over what the cache has now: who was told of it may have been written meanwhile. */
+/**
+ * Writes the status on top of the latest cached Probe, because the alert controller may have updated
+ * `notifications` in the meantime.
+ */
 function write(
   probe: Probe,
   status: ProbeStatus,

@@ -1,4 +1,4 @@
-/** What a probe's status says after an answer. Pure. */
+/** Computes a Probe's status from the result of a check. Has no side effects. */
 import { withAnswerIn } from '../../api/kinds/probes/availability.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -13,11 +13,12 @@ export function withAnswer(
   nowMs: number,
 ): ProbeStatus {
   const { isGood, message, latencyMs } = answer;
-  // A good answer says it, if there is one; a bad one may come from before it.
+  // A successful check always reports the certificate's expiry, if there is one. A failed check may have
+  // stopped before the TLS handshake, so keep the previous value.
   const isKnown = !isGood && before.observedGeneration === metadata.generation;
   const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = answer;
   const failures = isGood ? 0 : (before.failures ?? 0) + 1;
-  // Until enough of them are bad, it is what it was.
+  // The state does not change until failureThreshold consecutive checks have failed.
   const state = isGood ? 'Up' : failures >= spec.failureThreshold ? 'Down' : before.state;
   const since = state === before.state ? before.since : timestamp(nowMs);
   const latency = isGood ? latencyMs : before.latencyMilliseconds;
@@ -29,7 +30,8 @@ export function withAnswer(
     ...(failures === 0 ? {} : { failures }),
     lastProbeTime: timestamp(nowMs),
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
-    // What was never up is still being set up: it has no availability yet.
+    // Availability history starts with the first success, because a target that was never up is still being
+    // set up.
     ...(isGood || before.history ? { history: withAnswerIn(before.history ?? {}, isGood, nowMs) } : {}),
     ...(metadata.generation === undefined ? {} : { observedGeneration: metadata.generation }),
   };

@@ -1,6 +1,7 @@
 /**
- * The root certificates controller: every namespace has a ConfigMap with the certificate by which the API server is known, as
- * charts and scripts expect. Tasks do not depend on it: agents know what is in it (nodeagent/volumes/api-access.ts).
+ * The root certificates controller publishes the API server's CA certificate in a ConfigMap in every
+ * namespace, as Helm charts and scripts expect. Tasks do not depend on this ConfigMap, because node agents
+ * supply its content themselves (see nodeagent/volumes/api-access.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { credentialsRecord } from '../../api/kinds/access/credentials-record.ts';
@@ -10,10 +11,16 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
-/** PEM, or a function that reads it: a rotation of the CA replaces the file. */
+/**
+ * The CA bundle as PEM, or a function that reads it. A function picks up CA rotations, which replace the
+ * file.
+ */
 export type RootCertificates = string | (() => Promise<string>);
 
-/** Without a certificate, clients trust those of their machine, and there is nothing to tell. */
+/**
+ * Returns the controller. Without a certificate it publishes nothing, because clients then use their system
+ * trust store.
+ */
 export const rootCertificatesController = (certificate?: RootCertificates) =>
   controller(Namespace)
     .options({ name: 'root-certificates', concurrency: 2 })
@@ -22,7 +29,7 @@ export const rootCertificatesController = (certificate?: RootCertificates) =>
       ({ metadata }) => [metadata.namespace ?? ''],
       ({ object }) => object.metadata.name === rootCertificates,
     )
-    // Each server reports there when it has replaced its ca.crt.
+    // Each server updates this ConfigMap after replacing its ca.crt, so reconcile all namespaces then.
     .watches(
       ConfigMap,
       (_record, { cache }) =>
@@ -53,7 +60,7 @@ async function keepCertificate(
   try {
     await client.create(ConfigMap, { metadata: { name: rootCertificates, namespace }, data });
   } catch (error) {
-    // It is there, or the namespace has begun to go.
+    // The ConfigMap already exists, or the namespace is being deleted.
     if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
   }
 }

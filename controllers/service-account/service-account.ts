@@ -1,4 +1,7 @@
-/** The service account controller: every namespace has an account `default`, again after somebody deleted it. */
+/**
+ * The service account controller creates the `default` ServiceAccount in every namespace, and recreates it if
+ * it is deleted.
+ */
 import { defaultAccount } from '../../api/kinds/names.ts';
 import { Namespace, ServiceAccount } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -21,7 +24,7 @@ export async function reconcileNamespace(
   try {
     await client.create(ServiceAccount, { metadata: { name: defaultAccount, namespace } });
   } catch (error) {
-    // It is there, or the namespace has begun to go.
+    // The ServiceAccount already exists, or the namespace is being deleted.
     if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** The token cleaner: bootstrap tokens whose time is over are deleted, so that lists of them stay short. */
+/** The token cleaner deletes expired bootstrap tokens, so that they do not accumulate. */
 import { bootstrapSecretType, storedToken } from '../../api/kinds/access/bootstrap-secret.ts';
 import { Secret } from '../../api/kinds/resources.ts';
 import { controller } from '../../client/controller.ts';

@@ -1,11 +1,12 @@
 /**
- * Where HAProxy listens, and how it finds out who gets what comes there. One fixed text, but for numbers of ports. Pure.
+ * Generates the HAProxy frontends: where the proxy listens, and how it selects a backend for each request.
+ * The text is fixed except for the port numbers. Pure functions.
  */
 import { fallback, type PortProtocol, refused } from '../routes.ts';
 import { rulesTable } from './metrics.ts';
 import { binds, type Paths, type Place, pathsIn } from './place.ts';
 
-/** Of Ingresses: for all hosts, on the ports that every proxy has. */
+/** Returns the frontend for Ingresses, which serves all hosts on the standard HTTP and HTTPS ports. */
 export const ingressFrontend = (place: Place, paths = pathsIn(place)): string => `frontend ingress
 ${binds(place, place.listen.http)}
 ${binds(place, place.listen.https, forHttps(paths))}
@@ -16,7 +17,7 @@ ${requests(
 )}
 `;
 
-/** Of a Gateway. */
+/** Returns the frontends for a Gateway's listener ports. */
 export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, place: Place): string {
   return [...ports].map(([port, protocol]) => frontendsOf[protocol](port, pathsIn(place), place)).join('');
 }
@@ -33,7 +34,8 @@ ${connections}${binds(place, `:${port}`)}
   tcp-request content set-var(txn.backend) str(${port}/),map_str(${paths.exact})
 ${shared}
 `,
-  // What ends here goes through a socket, behind which its certificate is.
+  // Connections that the proxy terminates are passed over a Unix socket to a second frontend, which holds the
+  // certificates.
   tls: (port, paths, place) => `frontend port-${port}
 ${connections}${binds(place, `:${port}`)}
   tcp-request inspect-delay 5s
@@ -75,7 +77,10 @@ ${bind}
 ${requests(siteOf('http-request', port, paths), paths)}
 `;
 
-/** The host itself, then the longest end of it that some `*.` stands for, then what is for all hosts. */
+/**
+ * Returns the directives that select the virtual host: an exact match first, then the longest matching
+ * wildcard, then the catch-all host.
+ */
 const siteOf = (
   action: string,
   port: number,
@@ -85,15 +90,19 @@ const siteOf = (
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
 
 /**
- * Requests are brought into one form first, and the servers see that form. `%2F` stays, as some programs need it, but is looked
- * up as the slash that others take it for; what could still lead out of a path is refused. The site is the most exact host that
- * has rules; within it, a whole path goes before a beginning, and the longest beginning before others.
+ * Returns the directives that route an HTTP request.
  *
- * An authority that asks whether a host is served here (RFC 8555, 8.3) gets its answer before any beginning of a path counts. A rule for
- * the whole path is that of somebody else's client, which answers itself.
+ * The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged
+ * because some applications need it, but is matched as a slash because others decode it. A path that could
+ * still escape its prefix is rejected. The most specific host that has rules is selected. Within it, an exact
+ * path beats a prefix, and a longer prefix beats a shorter one.
  *
- * Most requests have nothing that could be simplified, and a rule without a plan: for them the list ends early, with `allow`. The others
- * are looked up again. A regular expression costs more than all that is done for most requests, so a plain comparison goes before each.
+ * An ACME HTTP-01 challenge (RFC 8555, section 8.3) is handled before any prefix rule. An exact-path rule
+ * still wins, because it belongs to another ACME client that responds to its own challenges.
+ *
+ * Fast path: most requests need no normalization and match a rule without a plan, so processing ends early
+ * with `allow`. Other requests are looked up again after normalization. A regular expression costs more than
+ * the whole fast path, so each is guarded by a plain comparison.
  */
 const requests = (
   site: string,

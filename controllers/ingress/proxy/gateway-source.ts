@@ -1,4 +1,4 @@
-/** Routes of one Gateway. */
+/** Provides the routes of a single Gateway to its proxy. */
 import { certificatesNamedBy } from '../../../api/kinds/gateways/granted.ts';
 import {
   Gateway,
@@ -15,7 +15,10 @@ import { decideGateway } from '../../gateway/decide-gateway.ts';
 import { servedGateways } from '../../gateway/world.ts';
 import type { Informing, RouteSource } from './follower.ts';
 
-/** `key`: its namespace and name. While it is gone, or another class's, nothing is served. */
+/**
+ * Returns the route source for the Gateway whose `namespace/name` is `key`. It has no routes while the
+ * Gateway does not exist or belongs to another controller's class.
+ */
 export function gatewaySource(key: string, informing: Informing): RouteSource {
   const classes = new Informer({ ...informing, resource: GatewayClass });
   const gateways = new Informer({ ...informing, resource: Gateway });

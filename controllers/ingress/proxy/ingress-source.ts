@@ -1,4 +1,4 @@
-/** Routes of all Ingresses of our classes. */
+/** Provides the routes of all Ingresses in Gantry's IngressClasses to the proxy. */
 import { Ingress, IngressClass } from '../../../api/kinds/resources.ts';
 import { Informer } from '../../../client/informer.ts';
 import { decideRoutes, secretsOf, servedIngresses } from '../decide-routes.ts';

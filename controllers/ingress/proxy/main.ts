@@ -1,4 +1,7 @@
-/** The program `gantry-ingress`, which runs beside HAProxy in each task of the way in (../proxy-job.ts): for all Ingresses, or for `--gateway NAMESPACE/NAME`. */
+/**
+ * The `gantry-ingress` program, which runs as a sidecar of HAProxy in each proxy task (see ../proxy-job.ts).
+ * It configures HAProxy for all Ingresses or, with `--gateway NAMESPACE/NAME`, for one Gateway.
+ */
 
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';

@@ -1,16 +1,20 @@
 /**
- * What a proxy tells at its port for metrics: HAProxy's own, which are by backend and server, and at a path of their own its counts by rule.
- * Fixed texts. Pure.
+ * The HAProxy configuration and Lua script for the proxy's metrics port. `/metrics` serves HAProxy's built-in
+ * metrics per backend and server, and `/metrics/routes` serves counters per route rule. Has no side effects.
  */
 import { metricsSecretKey } from '../metrics-token.ts';
 import { binds, type Place } from './place.ts';
 
-/** Counts by the names of rules (../routes.ts); one that nobody asks for is forgotten after a day. */
+/**
+ * The stick table that counts requests by rule name (see ../routes.ts). An entry expires after a day without
+ * requests.
+ */
 export const rulesTable = 'rules';
 
 /**
- * Probes come from the node's own address, which may be a public one. Every task can reach the port, so metrics that name routes,
- * Services or tasks need the token; without it, `/metrics` has only the totals of the process and its frontends.
+ * Returns the metrics frontend. `/` is open to every source, because readiness probes come from the node's
+ * address, which may be public. Every task can reach this port, so metrics that name routes, Services or
+ * tasks require the token. Without the token, `/metrics` returns only process and frontend totals.
  */
 export const metricsSections = (place: Place, tokenDigest?: string): string => `frontend metrics
 ${binds(place, place.listen.metrics)}

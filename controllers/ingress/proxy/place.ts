@@ -1,21 +1,22 @@
-/** Where the parts of a proxy meet: its files, its sockets, and what it listens on. */
+/** Defines the locations of the ingress proxy's files and sockets, and its listen addresses. */
 import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 
-/** Where HAProxy and this program meet, and where it listens. */
+/** The directory that HAProxy and `gantry-ingress` share, and the addresses that HAProxy listens on. */
 export interface Place {
   directory: string;
-  /** As HAProxy takes it: `:80`. */
+  /** The listen addresses in HAProxy syntax, such as `:80`. */
   listen: { http: string; https: string; metrics: string };
-  /** What it listens on at all addresses, it does by IPv6 too. */
+  /** Whether wildcard listen addresses are also bound on IPv6. */
   hasIpv6?: boolean;
-  /** Who its workers are, where it is started as root. */
+  /** The UID and GID of HAProxy's workers when HAProxy is started as root. */
   user?: number;
 }
 
 /**
- * In a task: both of its containers have the directory. A machine may have an IPv6 address that the cluster was not told of, and that no
- * firewall was made for: nothing is offered there.
+ * Returns the settings for a proxy that runs as a task, where both containers mount the directory. IPv6 is
+ * enabled only if the node is registered with an IPv6 address, because an unregistered address may not be
+ * protected by a firewall.
  */
 export const taskPlace = (environment: NodeJS.ProcessEnv): Place => ({
   directory: '/run/ingress',
@@ -26,13 +27,16 @@ export const taskPlace = (environment: NodeJS.ProcessEnv): Place => ({
   user: 65534,
 });
 
-/** Lines `bind`. Each family has a socket of its own, so that clients of IPv4 are known by addresses of IPv4. */
+/**
+ * Returns HAProxy `bind` lines. Each IP family gets its own socket, so that IPv4 clients appear with IPv4
+ * addresses instead of IPv4-mapped ones.
+ */
 export function binds({ hasIpv6 }: Pick<Place, 'hasIpv6'>, address: string, options = ''): string {
   const all = hasIpv6 && /^:\d+$/.test(address) ? [address, `::${address} v6only`] : [address];
   return all.map((each) => `  bind ${each} ${options}`.trimEnd()).join('\n');
 }
 
-/** Its files and sockets. */
+/** Returns the paths of the proxy's files and sockets. */
 export const pathsIn = ({ directory }: Pick<Place, 'directory'>) => ({
   configuration: `${directory}/haproxy.cfg`,
   hosts: `${directory}/hosts.map`,
@@ -52,7 +56,10 @@ export const pathsIn = ({ directory }: Pick<Place, 'directory'>) => ({
 
 export type Paths = ReturnType<typeof pathsIn>;
 
-/** To be recognised in HAProxy's log; names of Secrets may be longer than those of files. */
+/**
+ * Returns a file name for a Secret that is recognizable in HAProxy's log. It is truncated and hashed, because
+ * a Secret name can exceed the file name limit.
+ */
 function fileNameOf(secret: string): string {
   const digest = createHash('sha256').update(secret).digest('hex').slice(0, 16);
   return `${secret.replace('/', '_').slice(0, 200)}_${digest}`;

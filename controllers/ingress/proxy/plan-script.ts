@@ -1,9 +1,12 @@
 /**
- * What HAProxy runs for requests whose target is a plan (../plans.ts): one fixed text, which reads plans from a map. Simple
- * routes never come here. Each thread has a state of its own, so that they do not wait for each other.
+ * The Lua script that HAProxy runs for requests whose target is a plan (see ../plans.ts). The script is
+ * fixed, and reads the plans from a map. Simple routes never run it. Each thread has its own Lua state, so
+ * threads do not block each other.
  */
 
-/** `plans` and `hosts` are files of maps, which the running process can be told to change. */
+/**
+ * Returns the Lua script. `plans` and `hosts` are the paths of HAProxy maps, which can be updated at runtime.
+ */
 export const planScript = ({ plans, hosts }: { plans: string; hosts: string }): string => `
 local plans = Map.new("${plans}", Map._str)
 local hosts = Map.new("${hosts}", Map._str)

@@ -1,13 +1,14 @@
 /**
- * Plans as the proxies' script reads them (plan-script.ts): words parted by `|`, of a letter and its values parted by `:`. What
- * stands before the first share is for all, what stands after one is for that alone. Pure.
+ * Serializes plans for the proxy's Lua script (plan-script.ts). Fields are separated by `|`, and each field
+ * is a letter followed by `:`-separated values. Fields before the first backend apply to all backends; fields
+ * after a backend apply only to that backend. Pure functions.
  *
- * Invariant: every value is written in letters, digits, `-._~` and percent signs, so that none is taken for anything else, by the
- * script, in a map, or on the socket.
+ * Invariant: values contain only letters, digits, `-._~` and percent escapes, so they cannot be
+ * misinterpreted by the script, in a map file or on the control socket.
  */
 import type { Changes, Header, HeaderChanges, NewPath, Plan, Redirect, Sharing } from '../plans.ts';
 
-/** `nameOf`: under which name the running process knows a backend. */
+/** Serializes a plan. `nameOf` maps a backend to its name in the running HAProxy process. */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
   const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;
   return [
@@ -29,7 +30,10 @@ export function planText(plan: Plan, nameOf: (backend: string) => string = (name
   ].join('|');
 }
 
-/** Who gets a request, as maps and plans say it: behind a backend stands the rule that leads there. */
+/**
+ * Formats a target for maps and plans: the backend name, followed by `|` and the name of the rule that routes
+ * to it.
+ */
 export const targetText = (target: string, rule: string | undefined): string =>
   rule === undefined ? target : `${target}|${rule}`;
 
@@ -73,7 +77,7 @@ function word(letter: string, ...values: string[]): string {
   return [letter, ...values.map(encoded)].join(':');
 }
 
-/** Also what encodeURIComponent leaves as it is: `!'()*`. */
+/** Percent-encodes a value, including the characters `!'()*` that encodeURIComponent leaves unchanged. */
 function encoded(value: string): string {
   return [...Buffer.from(value)]
     .map((byte) => {

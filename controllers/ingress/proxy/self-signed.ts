@@ -1,4 +1,7 @@
-/** The certificate for names that have none: clients are to see at once that nobody vouches for it. */
+/**
+ * Generates the fallback certificate for hosts that have none. It is self-signed, so that clients immediately
+ * see that it is not trusted.
+ */
 import { webcrypto } from 'node:crypto';
 import {
   generateKeys,
@@ -10,7 +13,7 @@ import {
 
 const dayMs = 86_400_000;
 
-/** PEM of the certificate, then of its key. */
+/** Returns a new self-signed certificate followed by its key, as PEM. */
 export async function selfSigned(nowMs: number): Promise<string> {
   const x509 = await loadX509();
   const keys = await generateKeys();

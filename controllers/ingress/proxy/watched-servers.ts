@@ -1,6 +1,7 @@
 /**
- * The task of a lost node counts as ready for a while. So a server that takes three connections in a row no more gets none until it
- * takes one again, which is tried every second; those that do well are hardly ever asked. Pure.
+ * Passive health checks for backend servers. A task on a lost node stays Ready for a while, so HAProxy marks
+ * a server down after three consecutive connection failures, and then checks it every second until it
+ * recovers. Healthy servers are checked only once a day. Pure functions.
  */
 import type { Routes, Server } from '../routes.ts';
 
@@ -11,7 +12,10 @@ export function watchOptions(server: Server): string {
   return ' check inter 24h fastinter 1s downinter 1s rise 1 observe layer4 error-limit 3 on-error mark-down';
 }
 
-/** Where none takes connections, one is tried all the same, for some seconds: tasks without a probe are ready before they listen. */
+/**
+ * Adds a backup server to each backend, so that HAProxy keeps trying for a few seconds even if all servers
+ * are marked down. A task without a readiness probe is Ready before it starts listening.
+ */
 export function withStandbys(routes: Routes): Routes {
   const backends = [...routes.backends].map(([backend, servers]) => {
     const [name, last] = [...servers].at(-1) ?? [];

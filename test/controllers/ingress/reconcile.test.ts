@@ -102,7 +102,7 @@ test('what is wrong is said in events, that the proxy does not start as well', a
       .filter(({ involvedObject }) => involvedObject.name === 'broken')
       .map((event) => event.message);
     expect(said.sort()).toEqual([
-      `the proxy does not run everywhere; n1: ${message}`,
+      `the ingress proxy is not running on every node; n1: ${message}`,
       'there is no Service web: requests get 503',
     ]);
   }, patience);

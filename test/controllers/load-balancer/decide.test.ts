@@ -76,7 +76,7 @@ describe('the address of a load balancer', () => {
       'is none that was asked for and is not to be had',
       [service('a', { loadBalancerIP: '192.0.2.7' })],
       {},
-      { a: 'spec.loadBalancerIP: 192.0.2.7 is not among the addresses for load balancers' },
+      { a: 'spec.loadBalancerIP: 192.0.2.7 is not in the load balancer address pool' },
     ],
     [
       'stays when the pool has shrunk',

@@ -37,7 +37,7 @@ test('a page is good with the right status and text, also behind a redirect', as
   expect(await page('/moved', { text: 'is well' })).toMatchObject({ isGood: true });
   expect(await page('/moved', { status: 302 })).toMatchObject({ isGood: true });
   expect(await page('/', { text: 'on fire' })).toMatchObject({
-    message: 'the answer does not contain "on fire"',
+    message: 'the response body does not contain "on fire"',
   });
   expect(await page('/broken')).toMatchObject({ isGood: false, message: 'answered with 500' });
 });
@@ -114,7 +114,7 @@ test('a name is good with the right answer', async () => {
   const look = (name: string, answer: string) => answerTo({ dns: { name, type: 'A', answer, server } });
   expect(await look('web.example', '10.0.0.9')).toMatchObject({ isGood: true });
   expect(await look('web.example', '10.0.0.8')).toMatchObject({
-    message: 'the answers are 10.0.0.9, not 10.0.0.8',
+    message: 'the DNS lookup returned 10.0.0.9, expected 10.0.0.8',
   });
   expect(await look('other.example', '10.0.0.9')).toMatchObject({ isGood: false });
   const long = await answerTo({ dns: { name: 'long.example', type: 'TXT', answer: 'v=spf1', server } });
