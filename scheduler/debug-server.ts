@@ -1,9 +1,9 @@
 /**
- * What the scheduler tells about itself, over plain HTTP:
+ * The scheduler's plain HTTP debug endpoints: /healthz, /metrics (Prometheus) and
+ * /decisions[?task=namespace/name], which lists recent placements with their scores.
  *
- *   /healthz   /metrics (Prometheus)   /decisions[?task=namespace/name] (the last placements, with scores)
- *
- * Decisions name the tasks of all namespaces, so only the operator's processes on this machine get them.
+ * /decisions reveals task names from all namespaces, so it is served only to the operator's processes on the
+ * same machine.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { httpServer, listenOn, queryOf } from '../client/transport/http-server.ts';
@@ -24,13 +24,19 @@ export interface DebugServer {
   close(): Promise<void>;
 }
 
-/** `at`: `127.0.0.1:10259`; port 0 takes a free one. Throws ApiError BadRequest for anything else. */
+/**
+ * Starts the debug server on an address such as `127.0.0.1:10259`. Port 0 picks a free port. Throws ApiError
+ * BadRequest for a malformed address.
+ */
 export async function serveDebug(source: DebugSource, at: string): Promise<DebugServer> {
   const [, host = '', port = ''] = /^(.+):(\d{1,5})$/.exec(at) ?? [];
   if (host === '')
-    throw new ApiError('BadRequest', `${JSON.stringify(at)} must be an address such as 127.0.0.1:10259`);
+    throw new ApiError(
+      'BadRequest',
+      `invalid metrics address ${JSON.stringify(at)}: must be an address such as 127.0.0.1:10259`,
+    );
   const server = httpServer();
-  // Those who only want to know whether it answers ask with HEAD.
+  // Also accept HEAD requests, which health checkers use.
   const options = { exposeHeadRoute: true };
   server.get('/healthz', options, async () => 'ok\n');
   server.get('/metrics', options, async (_request, reply) =>
@@ -53,13 +59,13 @@ export async function serveDebug(source: DebugSource, at: string): Promise<Debug
 }
 
 const help: Record<keyof DebugSource['metrics'], string> = {
-  decisions: 'Tasks decided on.',
-  refused: 'Decisions that found no node.',
-  plans: 'Plans handed to the API server.',
-  bound: 'Tasks bound.',
-  conflicts: 'Binds refused because somebody else was faster.',
-  thrownAway: 'Decisions that came to nothing, conflicts included: wasted work.',
-  evicted: 'Tasks told to end for more important ones.',
+  decisions: 'Number of scheduling decisions made.',
+  refused: 'Number of scheduling decisions that found no feasible node.',
+  plans: 'Number of bind and eviction plans submitted to the API server.',
+  bound: 'Number of tasks bound to a node.',
+  conflicts: 'Number of binds rejected because of a conflicting concurrent change.',
+  thrownAway: 'Number of scheduling decisions that were discarded, including conflicts.',
+  evicted: 'Number of tasks evicted to free capacity for other tasks.',
 };
 
 function metricsText({ metrics, queue }: DebugSource): string {

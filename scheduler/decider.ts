@@ -1,11 +1,11 @@
 /**
- * Decides on the tasks the queue hands out, one after the other against the same table, each placement
- * counting for the next. Synchronous: nothing can change the cluster state between two decisions of a batch.
+ * Schedules a batch of tasks from the queue in sequence, each seeing the earlier placements. A batch runs
+ * synchronously, so nothing else can change the cluster state between its decisions.
  *
- * Like tasks are refused together: what fits nowhere keeps fitting nowhere until something makes room
- * (`snapshot.reliefs`), so a backlog of a million equal tasks costs one scan. A refused task may displace
- * others: the room is kept for it while they end, and it is decided again when the room is there. The members
- * of a gang are decided together (gang-placement.ts, gang-room.ts).
+ * Equivalent tasks share a rejection until something frees capacity (`snapshot.reliefs`), so a backlog of a
+ * million identical tasks costs one scan. An unschedulable task may preempt others: capacity is held for it
+ * while the victims terminate, and it is scheduled again once the capacity is free. The members of a gang are
+ * scheduled together (gang-placement.ts, gang-preemption.ts).
  */
 import { timestamp } from '../api/meta/object-meta.ts';
 import { backfill } from './backfill/ending-room.ts';
@@ -37,15 +37,15 @@ import type { QueuedTask, SchedulingQueue } from './queue.ts';
 
 interface Refusal {
   explanation: Explanation;
-  /** Those that were kept for them until now. */
+  /** The capacity that was held for these tasks before this decision. */
   rooms: readonly KeptRoom[];
-  /** Job of the gang. */
+  /** The job of the gang, if the tasks are a gang. */
   gang?: string;
-  /** Beside their class, what those refused alike have in common. */
+  /** An extra key, in addition to the equivalence class, that tasks must share to be parked together. */
   need?: string | number;
-  /** Found out by a decision on another task. */
+  /** Whether the rejection was reused from an equivalent task. */
   alike?: boolean;
-  /** Why lent room would not do either. */
+  /** Why the task does not fit on reclaimed resources either. */
   alsoBy?: Explanation;
 }
 
@@ -53,13 +53,19 @@ export interface DeciderOptions {
   profile: Profile;
   state: ClusterState;
   queue: SchedulingQueue;
-  /** Whether a task may displace others of lower priority; absent: none may. */
+  /** Reports whether a task may preempt lower-priority tasks. If unset, no task may. */
   mayPreempt?: (task: SchedulingTask) => boolean;
-  /** False: what others reserve and do not use is lent to nobody. */
+  /**
+   * Whether tasks may be placed on reclaimed resources, which other tasks request but do not use. Defaults to
+   * true.
+   */
   lends?: boolean;
 }
 
-/** Looks at the whole cell for somebody to displace or to move; a batch that needs more leaves the rest to the next. */
+/**
+ * The maximum number of cluster-wide searches for victims or moves in one batch. The remaining tasks wait for
+ * the next batch.
+ */
 const maxSearches = 8;
 
 export class Decider {
@@ -95,7 +101,10 @@ export class Decider {
     this.#moves = new MovingRoom(this.#movingTools, queue);
   }
 
-  /** Takes up to `max` tasks from the queue. The placed ones are assumed, the refused ones parked, the failed ones in backoff. */
+  /**
+   * Schedules up to `max` tasks from the queue. Placed tasks are assumed, unschedulable tasks are parked, and
+   * tasks that hit an error go into backoff.
+   */
   decideBatch(max: number): Batch {
     const batch: Batch = { placed: [], refused: [], displacements: [], failed: [] };
     const decided = new Set<QueuedTask>();
@@ -125,7 +134,10 @@ export class Decider {
     return this.#preemptions.searches + this.#moves.searches;
   }
 
-  /** The waiting members of its gang, itself included; undefined when it may go alone. */
+  /**
+   * Takes all pending members of the task's gang from the queue, including the task. Returns undefined if the
+   * task can be scheduled alone.
+   */
   #together({ task: { gang, job } }: QueuedTask): QueuedTask[] | undefined {
     if (!gang || job === undefined) return undefined;
     const { bound, succeeded } = this.#state.gangs.count(job);
@@ -142,7 +154,7 @@ export class Decider {
     }
     const { assumed, bound, succeeded } = this.#state.gangs.count(job);
     if (assumed > 0) {
-      // The others are on their way to the API server: what becomes of them decides.
+      // The binds of other members are still in flight, so wait for their outcome.
       for (const queued of together) this.#queue.retry(queued);
       return;
     }
@@ -165,7 +177,7 @@ export class Decider {
     }
   }
 
-  /** No event helps them but a change of their own. */
+  /** Parks tasks that a scheduling gate blocks. Only an update to the task itself can unblock them. */
   #holdBack(
     together: readonly QueuedTask[],
     { plugin, reason: message }: { plugin: string; reason: string },
@@ -189,14 +201,14 @@ export class Decider {
     for (const queued of together) {
       const node = places.get(queued.task.uid);
       if (node !== undefined) batch.placed.push({ queued, node, gang: job });
-      // It is one more than there must be, and goes by itself once the others are bound.
+      // This member exceeds the gang's minimum size, and is scheduled alone once the others are bound.
       else this.#queue.retry(queued);
     }
   }
 
   /**
-   * Parks them, with room kept where some is being made: what was kept before, or what `makeRoom` finds, as long as
-   * that is of use.
+   * Parks unschedulable tasks. Keeps their existing capacity holds if those can still succeed, and otherwise
+   * calls `makeRoom` to attempt preemption.
    */
   #refuse(
     together: readonly QueuedTask[],
@@ -227,13 +239,14 @@ export class Decider {
       batch.refused.push({ queued, explanation: told });
     }
     if (!made) return;
-    // Only rooms kept for others were in the way: nothing will end that could say it is free.
+    // If only other tasks' capacity holds were displaced, no termination event will follow, so requeue the
+    // tasks now.
     const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.rooms.isReady(task.uid));
     if (isReady) for (const { task } of together) this.#queue.activate(task.key);
   }
 
   #incomplete(count: number, needed: number): Explanation {
-    const message = `the gang needs ${needed} tasks placed at once, and ${count} of them ${count === 1 ? 'is' : 'are'} there`;
+    const message = `the gang needs ${needed} tasks scheduled together, but only ${count} ${count === 1 ? 'exists' : 'exist'}`;
     return {
       reason: 'WaitingForGang',
       message,
@@ -253,7 +266,7 @@ export class Decider {
     const key = classKeyOf(task, this.#state.snapshot);
     const known = this.#refusals.of(task, key);
     const own = this.#choose(task, known);
-    // Who is being made room waits for it.
+    // A task that has capacity held for it waits for that capacity instead of using reclaimed resources.
     const guest = own.node === undefined && !room ? this.#guestOf(task) : undefined;
     const asGuest = guest && this.#decideGuest(guest);
     const decision = asGuest?.node === undefined ? own : asGuest;
@@ -275,7 +288,10 @@ export class Decider {
     this.#refuse([queued], refusal, batch, makeRoom);
   }
 
-  /** A node with room; or else one whose room is kept for somebody who comes after the task has ended. */
+  /**
+   * Picks a node with free capacity or, failing that, backfills held capacity that is not needed until after
+   * the task finishes.
+   */
   #choose(task: SchedulingTask, known: Explanation | undefined): Decision {
     const decision: Decision = known ? { node: undefined, explanation: known } : this.#index.schedule(task);
     if (decision.node === undefined) return backfill(this.#movingTools, task) ?? decision;
@@ -287,7 +303,7 @@ export class Decider {
     return this.#lends ? lentForm(task, this.#state.snapshot) : undefined;
   }
 
-  /** A refusal is remembered for those that are alike. */
+  /** Schedules a task on reclaimed resources, caching a rejection for equivalent tasks. */
   #decideGuest(guest: SchedulingTask): Decision {
     const { snapshot } = this.#state;
     const key = classKeyOf(guest, snapshot);
@@ -298,7 +314,10 @@ export class Decider {
     return decision;
   }
 
-  /** What was kept for the task, so that it can go there; rooms of lesser tasks make way if they alone are left in it. */
+  /**
+   * Releases the task's own capacity hold so that the task can be placed there. Also releases lower-priority
+   * holds if only they still block it.
+   */
   #takeRoom({ uid }: SchedulingTask): KeptRoom | undefined {
     const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lesserThan(uid) : [];
     const room = this.#state.giveUpRoom(uid);
@@ -306,7 +325,7 @@ export class Decider {
     return room;
   }
 
-  /** Whoever they were kept for is decided again, and others may have what is left of them. */
+  /** Releases capacity holds, requeues the tasks that they were for, and announces the freed capacity. */
   #displaceRooms(rooms: readonly Resident[]): void {
     for (const { uid, key } of rooms) {
       const { node } = this.#state.giveUpRoom(uid) ?? {};
@@ -367,8 +386,8 @@ function preempting(
 ): Explanation {
   const how =
     endsByMs === undefined
-      ? `room is being made on ${node}: tasks end there`
-      : `room is kept on ${node}, where tasks end by ${timestamp(endsByMs)}`;
+      ? `waiting for tasks on nominated node ${node} to terminate`
+      : `capacity is held on node ${node}, where running tasks finish by ${timestamp(endsByMs)}`;
   const message = `${explanation.message}; ${how}`;
   return { ...explanation, reason: 'Preempting', message, nominated: node };
 }

@@ -1,15 +1,18 @@
-/** The last placements with the score each plugin gave, for who asks why a task is where it is. */
+/**
+ * A ring buffer of recent placements with each plugin's score, for finding out why a task was placed on its
+ * node.
+ */
 import type { Placed } from './batch.ts';
 
 export interface DecisionRecord {
-  /** RFC 3339. */
+  /** The time of the decision, in RFC 3339 format. */
   time: string;
-  /** `namespace/name`. */
+  /** The task's `namespace/name`. */
   task: string;
   node: string;
-  /** Job of the gang it was placed with. */
+  /** The job of the gang that the task was placed with, if any. */
   gang?: string;
-  /** Weighted sum, and each plugin's part of it; a gang's members have none. */
+  /** The node's weighted total score. `scores` holds each plugin's score. Both are unset for gang members. */
   score?: number;
   scores?: readonly { plugin: string; score: number }[];
 }
@@ -33,7 +36,9 @@ export class DecisionRing {
     this.#next = (this.#next + 1) % capacity;
   }
 
-  /** Newest first; of one task, when its key is given. */
+  /**
+   * Returns the recorded placements, newest first, optionally only for the task with this `namespace/name`.
+   */
   list(task?: string): DecisionRecord[] {
     const inOrder = [...this.#records.slice(this.#next), ...this.#records.slice(0, this.#next)].reverse();
     return task === undefined ? inOrder : inOrder.filter((record) => record.task === task);

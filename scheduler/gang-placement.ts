@@ -1,9 +1,9 @@
 /**
- * A place for a whole gang, or none: members are put on nodes one after the other, each counting for the next,
- * and taken back when not enough of them fit. Nearest first: within one rack, one zone, the cell. Nothing is
- * held in between, so two gangs that each fit alone can never hold half of the cell each.
+ * Places a whole gang or none of it. Members are placed in sequence, each seeing the earlier placements, and
+ * all are rolled back if too few fit. One rack is tried first, then one zone, then the whole cluster. No
+ * capacity is held between attempts, so two gangs cannot deadlock by each holding half of the cluster.
  *
- * Invariant: afterwards either at least `needed` members are assumed, or the cluster state is as it was.
+ * Invariant: afterwards, either at least `needed` members are assumed or the cluster state is unchanged.
  */
 import type { ClusterState } from './cluster-state.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
@@ -15,31 +15,37 @@ import type { Decision } from './core/schedule.ts';
 
 export interface GangTools {
   state: ClusterState;
-  /** The production decision on one task. */
+  /** Runs the real scheduling algorithm for one task. */
   schedule(task: SchedulingTask): Decision;
-  /** Undefined: no room can be made for it. */
+  /** Finds a preemption for the task. Returns undefined if preemption cannot help. */
   preempt(task: SchedulingTask): Preemption | undefined;
   keepRoom(task: SchedulingTask, preemption: Preemption): void;
 }
 
-/** Members that wait, in the order of the queue; at least `needed` of them go at once, or none. */
+/**
+ * The pending members of a gang, in queue order. At least `needed` of them must be placed together, or none
+ * is.
+ */
 export interface WaitingGang {
   members: readonly SchedulingTask[];
   needed: number;
 }
 
-/** By uid: where each member goes. */
+/** The placement of each gang member, by task UID. */
 export type GangPlaces<Place> = ReadonlyMap<string, Place>;
 
 export type GangDecision = { places: GangPlaces<string> } | { places: undefined; explanation: Explanation };
 
 interface Trial {
   places: Map<string, string>;
-  /** Why the first that did not fit does not. */
+  /** The reason why the first unplaced member did not fit. */
   explanation: Explanation | undefined;
 }
 
-/** Members bound at once, if the gang does not need more: a bind of all of them is one transaction, which must not grow too large. */
+/**
+ * The maximum number of members bound together, unless the gang's minimum size is larger. They are bound in
+ * one transaction, which must not grow too large.
+ */
 const mostTogether = 250;
 
 export function placeGang(tools: GangTools, waiting: WaitingGang): GangDecision {
@@ -95,9 +101,9 @@ function explained(
   const found = best?.explanation ?? (single?.node === undefined ? single?.explanation : undefined);
   const within = first?.gang?.topologyKey;
   const most = first ? emptyCellCapacity(snapshot, first) : 0;
-  const never = most < needed ? `, and even empty the cell would hold ${most} at most` : '';
-  const fit = best ? `${best.places.size} fit` : `no single ${within} has room for them`;
-  const message = `the gang needs ${needed} tasks placed at once, and ${fit}${never}`;
+  const never = most < needed ? `; even an empty cluster would fit at most ${most}` : '';
+  const fit = best ? `${best.places.size} fit` : `no single ${within} has capacity for them`;
+  const message = `the gang needs ${needed} tasks scheduled together, but ${fit}${never}`;
   if (!found) {
     const rejected = togetherRejections(snapshot, within);
     return { reason: 'Unschedulable', message, total: snapshot.nodeCount, rejected };
@@ -105,14 +111,21 @@ function explained(
   return { ...found, message: `${message}: ${found.message}` };
 }
 
-/** Each would do for one of them: it is their domains that are too small. Names the filters whose hints help. */
+/**
+ * Builds the rejection reasons for a gang whose members fit individually but not within one topology domain.
+ * The filter names determine which events requeue the gang.
+ */
 function togetherRejections(snapshot: Snapshot, topologyKey = ''): RejectedNodes[] {
   let outside = 0;
   for (let slot = 0; slot < snapshot.size; slot++)
     if (snapshot.present[slot] === 1 && snapshot.labels[slot]?.[topologyKey] === undefined) outside++;
   const groups = [
-    { filter: 'NodeResourcesFit', reason: 'too little room together', count: snapshot.nodeCount - outside },
-    { filter: 'NodeAffinity', reason: `no label ${topologyKey}`, count: outside },
+    {
+      filter: 'NodeResourcesFit',
+      reason: 'in a topology domain too small for the gang',
+      count: snapshot.nodeCount - outside,
+    },
+    { filter: 'NodeAffinity', reason: `missing topology label ${topologyKey}`, count: outside },
   ];
   return groups.filter(({ count }) => count > 0);
 }

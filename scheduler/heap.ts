@@ -1,4 +1,4 @@
-/** A binary heap: the least item first, by an order given once. */
+/** A binary min-heap, ordered by the comparator passed to the constructor. */
 export class Heap<T> {
   readonly #items: T[] = [];
   readonly #compare: (left: T, right: T) => number;

@@ -1,6 +1,7 @@
 /**
- * Why classes of tasks fit nowhere, and which of them no preemption helps; good as long as nothing makes room
- * (`snapshot.reliefs`), and for tasks that wait for others as long as nothing changes at all.
+ * Caches why each class of tasks is unschedulable, and whether preemption can help it. An entry is valid
+ * until something frees capacity (`snapshot.reliefs`). For tasks that depend on other tasks' placement, any
+ * change invalidates it.
  */
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { Snapshot } from './core/cell/snapshot.ts';
@@ -9,7 +10,7 @@ import { waitsForOthers } from './core/plugins/inter-task-affinity.ts';
 
 export class KnownRefusals {
   readonly #snapshot: Snapshot;
-  /** By class. */
+  /** The cached explanations, by equivalence class key. */
   readonly #explanations = new Map<string, { explanation: Explanation; changes: number }>();
   readonly #hopeless = new Set<string>();
   #reliefs = -1;
@@ -18,7 +19,7 @@ export class KnownRefusals {
     this.#snapshot = snapshot;
   }
 
-  /** `key`: the class of the task. */
+  /** Returns the cached explanation for the task's equivalence class `key`, if it is still valid. */
   of(task: SchedulingTask, key: string): Explanation | undefined {
     const { reliefs, changes } = this.#snapshot;
     if (reliefs !== this.#reliefs) {
@@ -38,7 +39,7 @@ export class KnownRefusals {
     return this.#hopeless.has(key);
   }
 
-  /** There is nobody whom the task could displace. */
+  /** Records that preemption cannot help the task's equivalence class. */
   giveUp(task: SchedulingTask, key: string): void {
     if (!waitsForOthers(task)) this.#hopeless.add(key);
   }

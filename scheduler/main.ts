@@ -1,6 +1,7 @@
 /**
- * The scheduler process: watches from the start, decides while it holds its Lease, so that a stand-by with
- * a warm cache takes over at once. Schedulers of different names run side by side, each with its own Lease.
+ * The scheduler process. It starts its watches immediately but schedules only while it holds its Lease, so a
+ * standby has a warm cache and takes over at once. Schedulers with different names run in parallel, each with
+ * its own Lease.
  */
 import { randomUUID } from 'node:crypto';
 import { createWriteStream, type WriteStream } from 'node:fs';
@@ -31,17 +32,27 @@ interface Flags extends ProfileFlags {
 
 const flags = new Command(component)
   .description('Binds tasks to nodes.')
-  .requiredOption('--kubeconfig <file>', 'where the API server is, and the identity to use (required)')
-  .option('--name <name>', 'binds the tasks with this schedulerName', defaultScheduler)
-  .option('--identity <id>', 'as a candidate for the Lease; default: a new one')
-  .option('--profile <name>', `${[...pluginSets.keys()].join(', ')}, or a YAML file`, 'pack')
+  .requiredOption(
+    '--kubeconfig <file>',
+    'kubeconfig file with the API server address and credentials (required)',
+  )
+  .option('--name <name>', 'schedule the tasks that have this schedulerName', defaultScheduler)
+  .option('--identity <id>', 'identity for leader election (default: the hostname and a random suffix)')
+  .option(
+    '--profile <name>',
+    `scheduling profile: ${[...pluginSets.keys()].join(', ')}, or a YAML file`,
+    'pack',
+  )
   .addOption(
-    new Option('--lending <name>', 'off: tasks are placed only on room of their own')
+    new Option('--lending <name>', 'whether to place tasks on reclaimed resources (overcommit)')
       .choices(['on', 'off'])
       .default('on'),
   )
-  .option('--record <file>', 'where to write what it decides on, for gantry sim --recording')
-  .option('--metrics-address <ip:port>', 'where to serve /metrics and /decisions')
+  .option(
+    '--record <file>',
+    "record the scheduler's input to this file, for replay with gantry sim --recording",
+  )
+  .option('--metrics-address <ip:port>', 'address on which to serve /metrics and /decisions')
   .parse()
   .opts<Flags>();
 
@@ -63,7 +74,7 @@ async function main(): Promise<void> {
     logger,
     onStarted: (signal) => scheduler.lead(election.fence(client), signal),
   });
-  // Loaded only for who asked for it.
+  // Load the HTTP server only if --metrics-address is set.
   const debug =
     metricsAddress === undefined
       ? undefined
@@ -80,11 +91,16 @@ async function main(): Promise<void> {
   logger.info({ identity, ...scheduler.metrics, decisionHash: scheduler.decisionHash }, 'stopped');
 }
 
-/** That of the process before is kept beside it. A disk that is full ends the recording, not the scheduler. */
+/**
+ * Opens the recording file, renaming the previous recording to `.old`. A write error, such as a full disk,
+ * stops the recording but not the scheduler.
+ */
 async function openRecording(file: string, logger: Logger): Promise<WriteStream> {
   await rename(file, `${file}.old`).catch(() => {});
   const stream = createWriteStream(file);
-  stream.on('error', (error) => logger.error({ err: error, file }, 'recording ended'));
+  stream.on('error', (error) =>
+    logger.error({ err: error, file }, 'failed to write the recording; recording stopped'),
+  );
   return stream;
 }
 

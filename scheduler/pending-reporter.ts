@@ -1,10 +1,10 @@
 /**
- * Tells users why tasks are pending: `status.pending`, the condition Scheduled=False and a FailedScheduling
- * event. Stands behind the scheduler's decisions and never holds them up.
+ * Reports why tasks are pending, through `status.pending`, the condition Scheduled=False and a
+ * FailedScheduling event. It runs asynchronously and never delays scheduling.
  *
- * Invariant: a reason is reported when it changes, not when it is found again; numbers alone (how many
- * nodes, how much is missing) are brought up to date at most every 30 seconds, without an event. Nothing is sent
- * that is known to meet a conflict: it waits until the cache has the newer task.
+ * Invariant: a reason is reported only when it changes. Changes to numbers alone (node counts, missing
+ * amounts) are written at most every 30 seconds, without an event. A write that is known to conflict waits
+ * until the cache has the newer task.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -32,21 +32,30 @@ interface Report {
   uid: string;
   explanation: Explanation;
   writtenMs: number;
-  /** Version of the task that the server has a newer one of, whose event comes before then (monotonic). */
+  /**
+   * A resourceVersion of the task that is known to be stale, and the monotonic time until which to wait for
+   * the newer version.
+   */
   outdated?: { version: string | undefined; untilMs: number };
 }
 
 const workers = 8;
 const refreshMs = 30_000;
-/** Where room is made faster, being bound is all the news; that it is made, and where, is in the task already. */
+/**
+ * The delay before reporting a preemption. If the task is bound sooner, no report is needed, and its status
+ * already names the nominated node.
+ */
 const roomMadeWithinMs = 1_000;
-/** After so long without the event of a newer task, the store may have been restored to a state before it. */
+/**
+ * How long to wait for a newer version of a task. After that, the store may have been restored from a backup
+ * that predates it.
+ */
 const longestLagMs = 10_000;
 
 export class PendingReporter {
   readonly #options: PendingReporterOptions;
   readonly #queue: WorkQueue;
-  /** The newest explanation per waiting task. */
+  /** The latest explanation for each pending task, by `namespace/name`. */
   readonly #reports = new Map<string, Report>();
   #work: Promise<unknown> = Promise.resolve();
 
@@ -73,7 +82,10 @@ export class PendingReporter {
     this.#queue.addAfter(key, explanation.nominated === undefined ? 0 : roomMadeWithinMs);
   }
 
-  /** The server has nominated the task: where the cache does not know it yet, it is behind. */
+  /**
+   * Records that the API server nominated a node for the task. A cached task that does not show this yet is
+   * marked as stale.
+   */
   nominated(key: string, node: string): void {
     const report = this.#reports.get(key);
     const task = this.#options.tasks.get(key);
@@ -85,7 +97,7 @@ export class PendingReporter {
     report.outdated = { version: metadata.resourceVersion, untilMs };
   }
 
-  /** The task no longer waits. */
+  /** Drops the report for a task that is no longer pending. */
   forget(key: string): void {
     this.#reports.delete(key);
     this.#queue.forget(key);
@@ -120,7 +132,7 @@ export class PendingReporter {
     report.writtenMs = clock.monotonicMs();
     if (!isNews) return;
     const { reason, message } = pending;
-    // Somebody wants it so.
+    // A scheduling gate is intentional, so it needs no event.
     if (reason === 'SchedulingGated') return;
     if (reason === 'Preempting') events.record(task, { type: 'Normal', reason, message });
     else events.record(task, { type: 'Warning', reason: 'FailedScheduling', message });
@@ -129,7 +141,7 @@ export class PendingReporter {
   async #patch(task: Task, report: Report, body: Record<string, unknown>): Promise<void> {
     const { version, untilMs = 0 } = report.outdated ?? {};
     if (version === task.metadata.resourceVersion && this.#options.clock.monotonicMs() < untilMs)
-      throw new ApiError('Conflict', 'the cache is still behind');
+      throw new ApiError('Conflict', 'the cached task is out of date; waiting for the watch to catch up');
     const key = splitKey(keyOf(task)) as ObjectKey;
     try {
       await this.#options.client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' });
@@ -139,11 +151,17 @@ export class PendingReporter {
     }
   }
 
-  /** Conflict: the cache is behind the server, and a later try sees the newer task. */
+  /**
+   * Retries a failed status write. A conflict is not logged: it only means that the cache is stale, and a
+   * retry sees the newer task.
+   */
   #failed(key: string, error: unknown): void {
     if (hasReason(error, 'NotFound')) return;
     if (!hasReason(error, 'Conflict'))
-      this.#options.logger.warn({ task: key, err: error }, 'pending status not written');
+      this.#options.logger.warn(
+        { task: key, err: error },
+        'failed to update the status of a pending task; will retry',
+      );
     this.#queue.retry(key);
   }
 }

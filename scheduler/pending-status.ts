@@ -1,11 +1,11 @@
-/** What a pending task's status says about why it is pending: made from the core's explanation. Pure. */
+/** Builds the status of a pending task from the scheduler's explanation. Pure functions. */
 import type { Pending, Task } from '../api/kinds/tasks/task.ts';
 import { withCondition } from '../api/meta/conditions.ts';
 import { timestamp } from '../api/meta/object-meta.ts';
 import { formatAmount } from '../api/meta/quantity.ts';
 import type { Explanation } from './core/explain.ts';
 
-/** `since` stays as long as the reasons do. */
+/** Builds `status.pending`. Its `since` timestamp is preserved as long as the reasons are unchanged. */
 export function pendingOf(explanation: Explanation, before: Pending | undefined, nowMs: number): Pending {
   const { reason, message, total, rejected, closest } = explanation;
   const pending: Pending = { reason, message, since: timestamp(nowMs), nodes: { total, rejected } };
@@ -20,7 +20,7 @@ export function pendingOf(explanation: Explanation, before: Pending | undefined,
   return pending;
 }
 
-/** The same filters say the same things; of how many nodes does not matter. */
+/** Reports whether two statuses list the same filters and reasons, ignoring node counts. */
 export function sameReasons(left: Pending, right: Pending): boolean {
   return reasonsOf(left) === reasonsOf(right);
 }
@@ -30,7 +30,10 @@ function reasonsOf({ reason, nodes }: Pending): string {
   return [reason, ...said.sort()].join('\n');
 }
 
-/** A merge patch of the status; it holds only for the version of the task it was made from. */
+/**
+ * Builds a merge patch for the task's status. It includes the resourceVersion, so it fails if the task has
+ * changed.
+ */
 export function pendingPatch(
   { metadata, status }: Task,
   { pending, nominated }: { pending: Pending; nominated: string | undefined },
@@ -45,7 +48,7 @@ export function pendingPatch(
   return {
     metadata: { resourceVersion: metadata.resourceVersion },
     status: {
-      // A merge patch keeps what it does not mention.
+      // Write null explicitly, because a merge patch preserves omitted fields.
       pending: { ...pending, closest: pending.closest ?? null },
       nominatedNodeName: nominated ?? null,
       conditions: withCondition(status.conditions, condition, nowMs),

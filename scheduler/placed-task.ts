@@ -1,6 +1,7 @@
 /**
- * Tasks as the cluster state holds them on nodes. Made in one shape, all fields at once: there is one of them for
- * every decision, and what spreads objects together costs more than the decision.
+ * The cluster state's record of a task on a node. The constructors list every field explicitly, in the same
+ * order, because one record is created per decision and object spreads would cost more than the decision
+ * itself.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { awayFromAnnotation, withoutDetour } from '../api/kinds/disruptions/detour.ts';
@@ -14,17 +15,20 @@ import { notStarted, type Resident } from './core/cell/residents.ts';
 import { type Footprint, footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts';
 
 export interface PlacedTask extends Resident {
-  /** What its end frees. */
+  /** The resources that become free when the task terminates. */
   requests: Footprint['requests'];
   readonly node: string;
   readonly footprint: Footprint;
-  /** As the API server last had it; undefined until it has confirmed the bind. */
+  /** The latest version of the task from the API server. Undefined until the bind is confirmed. */
   task: Task | undefined;
-  /** The version of its spec that the footprint is of; undefined until the API server has confirmed it. */
+  /** The version of the spec from which the footprint was computed. Undefined until the bind is confirmed. */
   specVersion: string | undefined;
-  /** Decided here; the API server has not confirmed it yet. */
+  /** Whether the scheduler has placed the task but the API server has not confirmed the bind yet. */
   assumed: boolean;
-  /** As the API server has it: counts for disruption budgets until it is told to end. */
+  /**
+   * Whether the API server reports the task as serving. It then counts as available for disruption budgets
+   * until it starts terminating.
+   */
   serving: boolean;
 }
 
@@ -75,7 +79,10 @@ export function boundTo(node: string, task: Task): PlacedTask {
   };
 }
 
-/** Room kept for a task: nobody's kin, as giving it up breaks no gang. */
+/**
+ * Creates the node entry for capacity held for a pending task. It has no job or gang, because releasing a
+ * hold breaks up no gang.
+ */
 export function roomFor({
   key,
   uid,
@@ -101,7 +108,10 @@ export function roomFor({
   };
 }
 
-/** Of a unit, or a task in one; `left`: what the unit has left, undefined when there is none. */
+/**
+ * Returns the resources freed by terminating a reservation unit or a task inside a unit. `left` is the unit's
+ * unused capacity, or undefined if the unit does not exist.
+ */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
   return unitUse?.reservation === undefined ? takenBesideUnit(requests) : left;
@@ -111,12 +121,18 @@ export function startedMsOf({ metadata, status }: Task): number {
   return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '') || 0;
 }
 
-/** The same as long as the task takes the same of its node: a resize counts once it is admitted. */
+/**
+ * Returns a version string that changes whenever the task's footprint may change. A resize takes effect once
+ * it is admitted.
+ */
 export function specVersionOf(task: Task): string {
   return `${task.metadata.generation ?? 0}${isAdmitted(task) ? '' : ' resizing'}`;
 }
 
-/** Whether the task takes what was counted, and is the same to others. Untold, as in plans, are its GPUs: those counted. */
+/**
+ * Reports whether a reported footprint matches the footprint already charged to the node. If it names no
+ * GPUs, as in a plan, the charged GPUs are assumed.
+ */
 export function areAlike(counted: Footprint, told: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [
     requests,
@@ -129,13 +145,13 @@ export function areAlike(counted: Footprint, told: Footprint): boolean {
   return isDeepStrictEqual(compared(counted), compared(told));
 }
 
-/** The task as it was before it was bound: to be decided again, elsewhere perhaps. */
+/** Returns a copy of the task as it was before binding, so that it can be scheduled again. */
 export function unbound({ spec, ...task }: Task): Task {
   const { nodeName: _node, devices: _devices, lent: _lent, ...placeable } = spec;
   const rest = withoutDetour(task.metadata.annotations?.[awayFromAnnotation], placeable);
   const containers = rest.containers.map(({ ports, ...container }) => ({
     ...container,
-    // Ports that were allotted are those of one node.
+    // Reset dynamically allocated host ports, which are only valid on the old node.
     ...(ports
       ? { ports: ports.map((port) => (isAllottedPort(port.hostPort ?? 0) ? { ...port, hostPort: 0 } : port)) }
       : {}),

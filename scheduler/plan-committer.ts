@@ -1,7 +1,7 @@
 /**
- * Hands the decisions of a batch to the API server as plans, several at once, and says what became of them.
- * A decision counts only once the server has taken it; one that fails is dropped: another scheduler was faster,
- * the task is gone, or the call failed.
+ * Submits a batch's decisions to the API server as plans, several concurrently, and reports the outcome. A
+ * decision takes effect only if the API server accepts it. It is discarded if another scheduler won a race,
+ * the task was deleted or the request failed.
  */
 import { victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -18,15 +18,18 @@ export interface CommitListener {
   onEvictionFailed(displacement: Displacement, error: Error): void;
 }
 
-/** Counted since the process began. */
+/** Counters since the start of the process. */
 export interface CommitMetrics {
   plans: number;
   bound: number;
-  /** Binds that the truth refused: another scheduler, or a person, was faster. */
+  /**
+   * The number of binds that the API server rejected because another scheduler or a user made a conflicting
+   * change first.
+   */
   conflicts: number;
-  /** All decisions that came to nothing, conflicts included. */
+  /** The number of discarded decisions, including conflicts. */
   thrownAway: number;
-  /** Tasks told to end. */
+  /** The number of tasks evicted. */
   evicted: number;
 }
 
@@ -37,9 +40,12 @@ export interface PlanCommitterOptions {
   listener: CommitListener;
 }
 
-/** Calls under way at once. */
+/** The maximum number of concurrent requests. */
 const maxInFlight = 4;
-/** From one batch to the next: a call costs as much as many binds, so those that come close together share one. */
+/**
+ * The minimum interval between batches. A request costs as much as many binds, so tasks that arrive close
+ * together share a request.
+ */
 const gatherMs = 10;
 const evictionsPerCall = 250;
 
@@ -58,7 +64,7 @@ export class PlanCommitter {
     this.#listener = listener;
   }
 
-  /** Resolves when another call may begin: what is decided any earlier would only wait, and grow stale. */
+  /** Resolves when another request may start. Decisions made any earlier would only wait and become stale. */
   async whenReady(): Promise<void> {
     while (this.#inFlight.size >= maxInFlight) await Promise.race(this.#inFlight);
     const restMs = this.#startedMs + gatherMs - this.#clock.monotonicMs();
@@ -69,7 +75,10 @@ export class PlanCommitter {
     await Promise.all(this.#inFlight);
   }
 
-  /** A gang is a plan of its own; what is not of a gang is each for itself, in as few calls as may be. */
+  /**
+   * Submits the binds and evictions. Each gang gets its own all-or-nothing plan. Other tasks succeed or fail
+   * individually, in as few requests as possible.
+   */
   commit(placed: readonly Placed[], displacements: readonly Displacement[]): void {
     for (const [gang, members] of byGang(placed)) this.#start(() => this.#bind(members, modeOf(gang)));
     for (const [gang, members] of byGang(displacements)) {
@@ -79,7 +88,7 @@ export class PlanCommitter {
     }
   }
 
-  /** `act` never rejects. */
+  /** Starts a request and tracks it as in flight. `act` must never reject. */
   #start(act: () => Promise<void>): void {
     this.#metrics.plans++;
     this.#startedMs = this.#clock.monotonicMs();
@@ -102,7 +111,10 @@ export class PlanCommitter {
     }
   }
 
-  /** A call that failed as a whole is the failure of each bind in it; whether they took effect is not known. */
+  /**
+   * Submits a plan. If the whole request fails, every bind in it is reported as failed, although it may have
+   * taken effect.
+   */
   async #commit(plan: Plan): Promise<BindResult[]> {
     try {
       return await this.#client.commit(plan);
@@ -131,7 +143,7 @@ export class PlanCommitter {
   }
 }
 
-/** The evictions of a call stay below what a request may hold, and its answer near. */
+/** Splits evictions into chunks, to stay below the request size limit and keep responses fast. */
 function inPortions(displacements: readonly Displacement[]): Displacement[][] {
   const portions: Displacement[][] = [];
   let room = 0;
@@ -158,7 +170,10 @@ function bindOf({ queued, node, lent }: Placed): Bind {
   return { ...taskOf(queued.task), node, ...(lent ? { lent } : {}) };
 }
 
-/** Whom there is to tell to end; giving up a kept room ends nobody. */
+/**
+ * Returns the evictions to request for a preemption. Displaced capacity holds are skipped, because they have
+ * no running task.
+ */
 function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
   const { node, victims, overridesBudgets, byMoves = false } = preemption;
   return victims
@@ -168,19 +183,19 @@ function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
       ...(byMoves && victim.priority >= victimLimit(queued.task.priority)
         ? {
             reason: 'Moved',
-            message: `makes room for ${queued.task.key} on node ${node}; there is room for it elsewhere`,
+            message: `moved to free capacity for ${queued.task.key} on node ${node}; the task fits on another node`,
           }
         : { reason: 'Preempted', message: preemptionMessage(victim, { by: queued.task.key, node }) }),
       ...(overridesBudgets ? { overridesBudget: true } : {}),
     }));
 }
 
-/** For the victim. */
+/** Returns the status message for a preempted task. */
 function preemptionMessage({ gang }: Resident, { by, node }: { by: string; node: string }): string {
   return `preempted ${gang ? 'with its gang ' : ''}by ${by} on node ${node}`;
 }
 
-/** Undefined: those that are in no gang. */
+/** Groups decisions by gang. Tasks outside any gang are under the key undefined. */
 function byGang<Decided extends { gang?: string }>(
   decided: readonly Decided[],
 ): Map<string | undefined, Decided[]> {

@@ -1,11 +1,11 @@
 /**
- * The profile that `--profile` means: of a scheduler's process, and of who asks what such a scheduler would do. It is the
- * name of a set of plugins, or a YAML file that changes one:
+ * Resolves the `--profile` flag, for the scheduler process and for commands that simulate it. The value is
+ * the name of a built-in profile, or a YAML file that customizes one:
  *
- *   extends: pack                                # default
+ *   extends: pack                  # default
  *   weights: {ImageLocality: 3, JobSpreading: 0}
  *   requestedToCapacityRatio: {shape: [{utilization: 0, score: 100}, {utilization: 100, score: 0}], resources: {cpu: 1}}
- *   plugins: licences.ts                         # filters and scores of one's own, beside this file
+ *   plugins: licences.ts           # custom filters and scorers, relative to this file
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -16,14 +16,14 @@ import { type PluginEntry, Profile, pluginSets } from './core/profile.ts';
 import { loadUserPlugins, type UserPlugins } from './user-plugins/load-plugins.ts';
 
 export interface ProfileFlags {
-  /** One of `pluginSets`, or a file; default `pack`. */
+  /** The name of a built-in profile (see `pluginSets`) or the path of a profile file. Defaults to `pack`. */
   profile?: string;
 }
 
-/** What a profile's file may say. */
+/** The fields of a scheduler profile file. */
 export interface ProfileSettings {
   extends?: string;
-  /** By plugin; 0: its score does not count. */
+  /** The score weight of each plugin, by name. A weight of 0 disables the plugin's score. */
   weights?: Record<string, number>;
   requestedToCapacityRatio?: RatioOptions;
   plugins?: string;
@@ -35,13 +35,16 @@ export interface ProfileChoice {
   userPlugins?: UserPlugins;
 }
 
-/** Throws ApiError BadRequest for a profile nobody knows, Invalid for a file that is no good. */
+/**
+ * Loads the profile that the flags name. Throws ApiError BadRequest for an unknown profile, and Invalid for
+ * an invalid file.
+ */
 export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise<ProfileChoice> {
   if (pluginSets.has(profile)) return profileOf({ extends: profile });
   if (!/\.(ya?ml|json)$/.test(profile))
     throw new ApiError(
       'BadRequest',
-      `there is no scheduler profile ${JSON.stringify(profile)}: name ${[...pluginSets.keys()].join(', ')}, or a YAML file`,
+      `unknown scheduler profile ${JSON.stringify(profile)}: use ${[...pluginSets.keys()].join(', ')}, or a YAML file`,
     );
   try {
     const { default: yaml } = await import('yaml');
@@ -53,7 +56,10 @@ export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise
   }
 }
 
-/** `plugins` is a path as it stands. Throws ApiError Invalid naming the field. */
+/**
+ * Builds a profile from its settings. The `plugins` path is used as given. Throws ApiError Invalid, naming
+ * the invalid field.
+ */
 export async function profileOf(settings: ProfileSettings): Promise<ProfileChoice> {
   const { extends: base = 'pack', weights = {}, requestedToCapacityRatio: ratio, plugins } = settings;
   const known = pluginSets.get(base);
@@ -67,7 +73,7 @@ export async function profileOf(settings: ProfileSettings): Promise<ProfileChoic
   const scorers = entries.filter(({ plugin }) => plugin.score).map(({ plugin }) => plugin.name);
   const stranger = Object.keys(weights).find((name) => !scorers.includes(name));
   if (stranger !== undefined)
-    throw wrong(`weights.${stranger}`, `the weight of a plugin that scores: ${scorers.join(', ')}`);
+    throw wrong(`weights.${stranger}`, `the weight of a scoring plugin: ${scorers.join(', ')}`);
   const profile = new Profile(entries.map((entry) => weighed(entry, weights[entry.plugin.name])));
   return { profile, settings, ...(userPlugins ? { userPlugins } : {}) };
 }
@@ -83,12 +89,12 @@ function checked(content: unknown): ProfileSettings {
   const fields = asRecord(content, 'the file');
   const { extends: base, weights = {}, requestedToCapacityRatio: ratio, plugins, ...others } = fields;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw wrong(unknown, 'left out: there is no such field');
+  if (unknown !== undefined) throw wrong(unknown, 'removed: it is not a known field');
   for (const [field, value] of Object.entries({ extends: base, plugins }))
-    if (value !== undefined && typeof value !== 'string') throw wrong(field, 'text');
+    if (value !== undefined && typeof value !== 'string') throw wrong(field, 'a string');
   for (const [plugin, weight] of Object.entries(asRecord(weights, 'weights')))
     if (!Number.isInteger(weight) || (weight as number) < 0)
-      throw wrong(`weights.${plugin}`, 'a whole number from 0 on');
+      throw wrong(`weights.${plugin}`, 'a non-negative integer');
   if (ratio !== undefined && !Array.isArray(asRecord(ratio, 'requestedToCapacityRatio')['shape']))
     throw wrong('requestedToCapacityRatio.shape', 'a list of {utilization, score}');
   return fields;

@@ -1,19 +1,19 @@
 /**
- * The tasks that wait for a node (kube-scheduler's PriorityQueue):
+ * The queue of pending tasks (kube-scheduler's PriorityQueue). A task moves between these states:
  *
  *   add ──▶ active ──take──▶ deciding ──remove──▶ bound
- *             ▲  ▲              │  └──retry──▶ backoff (1 2 4 8 10 10 … s)
- *             │  └── flush ─────┼─────────────────┘ ▲
- *             └── wake ── parked ◀──park            └── woken before its backoff is over, or its preemption refused
+ *   deciding ──retry──▶ backoff (1, 2, 4, 8, 10, 10… seconds) ──flush──▶ active
+ *   deciding ──park──▶ parked ──wake──▶ active, or backoff if its backoff has not expired
+ *   parked ──retry──▶ backoff, if the API server rejects its preemption
  *
- * A preemptor whose room is ready goes from parked or backoff to active at once (activate).
+ * A preemptor whose held capacity is ready moves from parked or backoff to active immediately (`activate`).
  *
- * Parked tasks take no time until something happens that may help them: each class of like tasks
- * remembers the filters that refused it, and an event wakes it only if one of them takes the hint. First a few
- * of the class, and more with each that gets a place: a million alike cost no more than these few.
- * Whatever the hints miss comes back after five minutes.
+ * Parked (unschedulable) tasks cost nothing until an event may help them. Each class of equivalent tasks
+ * remembers the filters that rejected it, and is woken only if one of their queueing hints accepts the event.
+ * A few tasks are woken first and more for each that is placed, so a million equivalent tasks cost no more
+ * than a few. In case a hint misses an event, parked tasks are retried after five minutes.
  *
- * Invariant: a task is in exactly one place; whoever is removed is never handed out.
+ * Invariant: a task is in exactly one state, and `take` never returns a removed task.
  */
 import type { Clock } from '../lib/clock.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
@@ -23,27 +23,33 @@ import { Heap } from './heap.ts';
 
 export interface QueuedTask {
   readonly task: SchedulingTask;
-  /** Decisions that failed. */
+  /** The number of failed scheduling attempts. */
   attempts: number;
-  /** Since when it has waited here, and when it last had the turn of those that wait long (monotonic). */
+  /**
+   * When the task entered the queue and, in `longTurnMs`, when it was last retried for having waited long.
+   * Both are monotonic times.
+   */
   sinceMs: number;
   longTurnMs: number;
-  /** When it was refused for the last time, and when its backoff is over (monotonic). */
+  /**
+   * When the task was last found unschedulable and, in `dueMs`, when its backoff expires. Both are monotonic
+   * times.
+   */
   refusedMs: number;
   dueMs: number;
-  /** The class it was parked with last. */
+  /** The key of the equivalence class that the task was last parked with. */
   parkedAs?: string;
   place: 'active' | 'deciding' | 'backoff' | 'parked' | 'gone';
 }
 
-/** Tasks that were refused alike. */
+/** A group of equivalent unschedulable tasks. */
 interface ParkedClass {
-  /** Names of the filters that refused nodes; none when there were no nodes. */
+  /** The names of the filters that rejected nodes for these tasks. Empty if the cluster had no nodes. */
   filters: Set<string>;
   tasks: Set<QueuedTask>;
 }
 
-/** Which class was refused, and the names of the filters that did it. */
+/** The equivalence class of an unschedulable task, and the names of the filters that rejected it. */
 export interface Refusal {
   key: string;
   filters: Iterable<string>;
@@ -52,15 +58,21 @@ export interface Refusal {
 export interface QueueOptions {
   clock: Pick<Clock, 'monotonicMs'>;
   sort: QueueSort['queueSort'];
-  /** Could the event change the mind of one of these filters about the task? */
+  /** Reports whether the event could make one of these filters accept the task. */
   hint: (event: ClusterEvent, task: SchedulingTask, filters: ReadonlySet<string>) => boolean;
-  /** Whoever waits is decided again each time so long has passed, one of those refused alike; absent: nobody. */
+  /**
+   * The interval at which one task of each parked class is retried even without an event. If unset, these
+   * retries are disabled.
+   */
   longWaitMs?: number;
 }
 
 const maxBackoffMs = 10_000;
 const parkedForMs = 5 * 60_000;
-/** Of a class, when there is hope; and for each that gets a place. */
+/**
+ * The number of tasks of a class to wake when an event may help it. `wokenByOne` more are woken for each task
+ * that is placed.
+ */
 const wokenAtFirst = 32;
 const wokenByOne = 2;
 
@@ -70,13 +82,16 @@ export class SchedulingQueue {
   readonly #sort: QueueOptions['sort'];
   readonly #longWaitMs: number;
   readonly #tasks = new Map<string, QueuedTask>();
-  /** Both heaps may hold tasks that have left for another place; they are dropped when they come up. */
+  /**
+   * The active tasks. This heap and the backoff heap may contain stale entries, which are dropped when they
+   * are popped.
+   */
   #active: Heap<QueuedTask>;
   readonly #backoff = new Heap<{ queued: QueuedTask; dueMs: number }>(
     (left, right) => left.dueMs - right.dueMs,
   );
   readonly #parked = new Map<string, ParkedClass>();
-  /** Waiting members by job. */
+  /** The pending members of each gang, by job. */
   readonly #gangs = new Map<string, Set<QueuedTask>>();
 
   constructor({ clock, sort, hint, longWaitMs = Number.POSITIVE_INFINITY }: QueueOptions) {
@@ -91,12 +106,12 @@ export class SchedulingQueue {
     return this.#clock.monotonicMs();
   }
 
-  /** All waiting tasks, those being decided included. */
+  /** Returns the number of pending tasks, including tasks that are being scheduled. */
   get size(): number {
     return this.#tasks.size;
   }
 
-  /** Those that wait, in no order that means anything. */
+  /** Yields all pending tasks, in no particular order. */
   *waiting(): Iterable<SchedulingTask> {
     for (const { task } of this.#tasks.values()) yield task;
   }
@@ -105,20 +120,20 @@ export class SchedulingQueue {
     return this.#tasks.get(key)?.place;
   }
 
-  /** Undefined: that task does not wait here any more. */
+  /** Returns the queue entry for a task, or undefined if the task with this UID is no longer queued. */
   find(key: string, uid: string): QueuedTask | undefined {
     const queued = this.#tasks.get(key);
     return queued?.task.uid === uid ? queued : undefined;
   }
 
-  /** How many wait in each place. */
+  /** Returns the number of tasks in each queue state. */
   depths(): Record<QueuedTask['place'], number> {
     const depths = { active: 0, deciding: 0, backoff: 0, parked: 0, gone: 0 };
     for (const { place } of this.#tasks.values()) depths[place]++;
     return depths;
   }
 
-  /** A new task, or one that may have changed; one that asks for the same and is the same to others stays where it is. */
+  /** Adds or updates a task. If its requirements and labels are unchanged, a queued task keeps its state. */
   add(task: SchedulingTask): void {
     const known = this.#tasks.get(task.key);
     if (known?.task.uid === task.uid && areAlike(known.task, task)) return;
@@ -153,7 +168,9 @@ export class SchedulingQueue {
     if (members?.size === 0) this.#gangs.delete(job);
   }
 
-  /** The next tasks to decide on, at most `max`, in their order. Each must go on to `park`, `retry` or `remove`. */
+  /**
+   * Takes up to `max` active tasks in queue order. The caller must pass each to `park`, `retry` or `remove`.
+   */
   take(max: number): QueuedTask[] {
     const taken: QueuedTask[] = [];
     while (taken.length < max) {
@@ -167,8 +184,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * All waiting members of a gang, wherever they wait, for one decision on all of them; in the queue's order.
-   * The same holds of each as after `take`.
+   * Takes all pending members of a gang in queue order, whatever their state, to schedule them together. As
+   * with `take`, the caller must pass each to `park`, `retry` or `remove`.
    */
   takeGang(job: string): QueuedTask[] {
     const members = [...(this.#gangs.get(job) ?? [])];
@@ -180,14 +197,15 @@ export class SchedulingQueue {
   }
 
   /**
-   * No node would do, nor for others of its class. `alike`: found out by a decision on another of them, which is
-   * no failed attempt of this one.
+   * Parks an unschedulable task with its equivalence class. `alike` means that the result was reused from an
+   * equivalent task, so it does not count as a failed attempt.
    */
   park(queued: QueuedTask, { key, filters }: Refusal, { alike = false } = {}): void {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // Those it was parked with before are no longer alike: what holds for one says nothing of the others.
+    // The task's class has changed, so the tasks that it was parked with may no longer be equivalent. Wake
+    // all of them.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -198,12 +216,12 @@ export class SchedulingQueue {
     queued.place = 'parked';
   }
 
-  /** It was taken, and not decided on after all. */
+  /** Returns a task that was taken but not scheduled to the active queue. */
   giveBack(queued: QueuedTask): void {
     if (queued.place === 'deciding') this.#toActive(queued);
   }
 
-  /** What was decided came to nothing: try again after the backoff. */
+  /** Puts a task into backoff after a failed scheduling attempt. */
   retry(queued: QueuedTask): void {
     if (queued.place === 'backoff' || queued.place === 'gone') return;
     this.#unpark(queued);
@@ -211,7 +229,7 @@ export class SchedulingQueue {
     this.#toBackoff(queued);
   }
 
-  /** Lets go of parked tasks that the event may help. Gives how many. */
+  /** Wakes the parked tasks that the event may help, and returns their number. */
   wake(event: ClusterEvent): number {
     let woken = 0;
     for (const [key, { filters, tasks }] of this.#parked) {
@@ -222,12 +240,18 @@ export class SchedulingQueue {
     return woken;
   }
 
-  /** The task got a place, or is being made one, or goes before its turn: others of its class may try as well. */
+  /**
+   * Wakes more tasks of this task's class, after it was placed, started a preemption, or was removed before
+   * being retried.
+   */
   wakeAlike({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);
   }
 
-  /** At least so many that can go at once, as far as there are; those before them in backoff come along. */
+  /**
+   * Wakes tasks of a class until `count` of them are active or none is left. Tasks whose backoff has not
+   * expired move to backoff and do not count.
+   */
   #wakeClass(key: string, count: number): number {
     const { tasks = new Set<QueuedTask>() } = this.#parked.get(key) ?? {};
     let [woken, ready] = [0, 0];
@@ -241,7 +265,10 @@ export class SchedulingQueue {
     return woken;
   }
 
-  /** Its room is there: it need not wait any longer. Gives whether it waited. */
+  /**
+   * Activates a task immediately because its held capacity is ready. Returns whether it was parked or in
+   * backoff.
+   */
   activate(key: string): boolean {
     const queued = this.#tasks.get(key);
     if (queued?.place !== 'parked' && queued?.place !== 'backoff') return false;
@@ -250,7 +277,7 @@ export class SchedulingQueue {
     return true;
   }
 
-  /** Moves what has waited long enough to active. */
+  /** Activates the tasks whose backoff or maximum parking time has expired. */
   flush(): void {
     const nowMs = this.#clock.monotonicMs();
     for (let next = this.#backoff.peek(); next && next.dueMs <= nowMs; next = this.#backoff.peek()) {
@@ -259,7 +286,7 @@ export class SchedulingQueue {
     }
     for (const { tasks } of this.#parked.values()) {
       this.#giveLongTurn(tasks);
-      // In the order of their refusals.
+      // The tasks are ordered by when they were parked, so stop at the first that has not expired.
       for (const queued of tasks) {
         if (queued.refusedMs + parkedForMs > nowMs) break;
         this.#unpark(queued);
@@ -268,7 +295,9 @@ export class SchedulingQueue {
     }
   }
 
-  /** Of those refused alike, one at a time. */
+  /**
+   * Activates the first task of a parked class if it has waited for `longWaitMs` since its last such retry.
+   */
   #giveLongTurn(tasks: ReadonlySet<QueuedTask>): void {
     const [first] = tasks;
     if (!first || this.nowMs - first.longTurnMs < this.#longWaitMs) return;
@@ -281,7 +310,7 @@ export class SchedulingQueue {
     return this.#clock.monotonicMs() - sinceMs >= this.#longWaitMs;
   }
 
-  /** Milliseconds until there is something to `take`, as far as time alone decides; at most `maxMs`. */
+  /** Returns the milliseconds until a task becomes active if no event arrives, at most `maxMs`. */
   idleMs(maxMs: number): number {
     if (this.#active.size > 0) return 0;
     const next = this.#backoff.peek();
@@ -301,7 +330,8 @@ export class SchedulingQueue {
   #toActive(queued: QueuedTask): void {
     queued.place = 'active';
     this.#active.push(queued);
-    // Who takes nothing, as a scheduler that does not lead, drops nothing either.
+    // Rebuild the heap if it is mostly stale entries. A standby scheduler never pops, so they would otherwise
+    // accumulate.
     if (this.#active.size <= 2 * this.#tasks.size + 1000) return;
     this.#active = this.#newHeap();
     for (const one of this.#tasks.values()) if (one.place === 'active') this.#active.push(one);

@@ -1,9 +1,10 @@
 /**
- * The cheapest preemption for a task that fits nowhere. Candidates are kept per class of like tasks and
- * worked out again only for the slots that changed (the change log), compared again only within their
- * groups, so that thousands of preemptors over thousands of nodes cost little more than one.
+ * Finds the cheapest preemption for an unschedulable task. Candidates are cached per class of equivalent
+ * tasks and recomputed only for nodes in the change log, and only the affected node groups are compared
+ * again. Thousands of preemptors therefore cost little more than one.
  *
- * Invariant: `find` answers what looking at every node anew would answer. It changes nothing.
+ * Invariant: `find` returns the same result as a full scan of all nodes, and has no side effects on the
+ * cluster state.
  */
 
 import { classKeyOf } from './cell/class-key.ts';
@@ -17,13 +18,19 @@ import type { Profile, SlotFilter } from './profile.ts';
 export interface Preemption {
   node: string;
   slot: number;
-  /** The most important first; none when it is enough to wait for tasks that are ending anyway. */
+  /** The tasks to evict, most important first. Empty if waiting for already terminating tasks is enough. */
   victims: readonly Resident[];
-  /** Whether disruption budgets cannot spare all of them. */
+  /** Whether evicting the victims violates a disruption budget. */
   overridesBudgets: boolean;
-  /** Those of the task's own band have a place on another node. */
+  /**
+   * Whether this is a move: victims that the task could not preempt have been verified to fit on another
+   * node.
+   */
   byMoves?: boolean;
-  /** Nobody is told to end: enough of those there have by then, in milliseconds since the epoch. */
+  /**
+   * Set if no task is evicted: the time by which enough tasks on the node reach their deadlines, in
+   * milliseconds since the epoch.
+   */
   endsByMs?: number;
 }
 
@@ -31,12 +38,15 @@ interface PreemptorClass {
   layout: number;
   budgetChanges: number;
   cursor: number;
-  /** Filters that no departure of tasks could change the mind of. */
+  /** The filters whose results no eviction could change. */
   lasting: { plugin: SlotFilter; state: unknown }[];
-  /** Those that departures of a node's own tasks may. */
+  /** The topology filters whose results may change if tasks on the node are evicted. */
   domainFilters: readonly DomainFilter[];
   candidates: (Candidate | undefined)[];
-  /** Per group of neighbouring slots: the slot of the best candidate, -1 for none, undefined where a slot changed. */
+  /**
+   * The slot of the best candidate in each group of adjacent node slots: -1 if there is none, and undefined
+   * if it must be recomputed.
+   */
   leaders: (number | undefined)[];
 }
 
@@ -45,7 +55,7 @@ const groupSize = 64;
 const maxClasses = 32;
 
 export class PreemptionIndex {
-  /** How often the whole cell was looked at: what takes long in large ones. */
+  /** The number of full scans so far. These dominate the cost in large clusters. */
   searches = 0;
   readonly #profile: Profile;
   readonly #cell: VictimCell;
@@ -57,7 +67,10 @@ export class PreemptionIndex {
     this.#cell = cell;
   }
 
-  /** Undefined when no preemption makes room, or a filter of the profile cannot be asked node by node. */
+  /**
+   * Returns the cheapest preemption. Returns undefined if preemption cannot help, or if a plugin in the
+   * profile cannot evaluate single nodes.
+   */
   find(task: SchedulingTask): Preemption | undefined {
     if (!this.#profile.slotForms) return undefined;
     const { rank, names, size } = this.#cell.snapshot;
@@ -80,7 +93,7 @@ export class PreemptionIndex {
     return { node: names[best] ?? '', slot: best, victims, overridesBudgets: violations > 0 };
   }
 
-  /** False when the task can no longer go to that node, whoever ends there. */
+  /** Reports whether evictions could still make the task fit on the node. */
   canMakeRoom(task: SchedulingTask, node: string): boolean {
     const { snapshot } = this.#cell;
     return isOpen(this.#lastingFor(task), snapshot, snapshot.names.indexOf(node));
@@ -158,7 +171,10 @@ function readsOtherNodes({ lasting, domainFilters }: PreemptorClass): boolean {
   return domainFilters.length > 0 || lasting.some(({ plugin }) => plugin.readsOtherNodes);
 }
 
-/** The slot of the cheaper candidate; of equals, the one of the lesser name. */
+/**
+ * Returns the slot of the cheaper candidate. Ties go to the node that comes first in the scheduler's node
+ * order.
+ */
 function better(
   { candidates, rank }: { candidates: PreemptorClass['candidates']; rank: Int32Array },
   best: number,

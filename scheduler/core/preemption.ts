@@ -1,12 +1,13 @@
 /**
- * Whom a task may displace on one node, and which node costs least (kube-scheduler's DefaultPreemption,
- * Borg's bands). Pure: it names victims and ends nobody.
+ * Selects preemption victims on one node and compares their cost between nodes (kube-scheduler's
+ * DefaultPreemption with Borg's priority bands). It only names victims and evicts nothing.
  *
- * A victim's priority is lower than the task's; production never displaces production. Of those who could
- * go, the ones that disruption budgets protect are spared first as long as the task still fits
- * (reprieve), then the most important, so that what remains are the least important ones that are really in the
- * way. Required anti-affinity and spread that refuse the node are cured like a lack of room: by those of its own
- * tasks that must go for it. A gang that would fall below its minimum goes as a whole: what is left of it would be of no use.
+ * A victim must have a lower priority than the preemptor, and production tasks never preempt each other.
+ * Possible victims are reprieved for as long as the preemptor still fits: first tasks protected by a
+ * disruption budget, then the rest by importance. This leaves the least important tasks that really block the
+ * preemptor. Required anti-affinity and spread constraints are resolved like a resource shortage, by evicting
+ * tasks on the same node. A gang that would drop below its minimum size is evicted entirely, because the
+ * remainder could not work.
  */
 
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -20,41 +21,59 @@ import type { DomainFilter } from './domain-filter.ts';
 import type { Gangs } from './gangs.ts';
 import { bytesToMake, diskResource } from './plugins/volume-binding.ts';
 
-/** The victims on one node, and what they cost (`compareCandidates`). */
+/** A set of preemption victims for one node, and their cost (see `compareCandidates`). */
 export interface Candidate {
-  /** The most important first; members of broken gangs on other nodes among them. */
+  /**
+   * The tasks to evict, most important first. Includes members on other nodes of any gang that would be
+   * broken up.
+   */
   victims: readonly Resident[];
-  /** Tasks that go against disruption budgets. */
+  /** The number of victims whose eviction violates a disruption budget. */
   violations: number;
-  /** The highest priority among them; -Infinity when nobody need go. */
+  /** The highest priority among the victims, or -Infinity if there are none. */
   highest: number;
-  /** Of their priorities, counted up from the lowest there is: of fewer it is less. */
+  /**
+   * The sum of the victims' priorities, each offset to be non-negative so that fewer victims give a smaller
+   * sum.
+   */
   sum: number;
-  /** Work that would have to be done again: seconds since their starts times cpus and GPUs, as of the preemptor's hour. */
+  /**
+   * The work that the victims would lose: seconds of runtime times CPUs and GPUs, measured at the preemptor's
+   * creation time rounded up to the hour.
+   */
   lost: number;
   count: number;
-  /** The earliest start among those of the highest priority, negated: who ran longest is spared. */
+  /**
+   * The negated earliest start time among the highest-priority victims, so that the longest-running tasks are
+   * spared.
+   */
   start: number;
 }
 
-/** Priorities are 32-bit numbers, below zero as well. */
+/** The lowest possible priority. Priorities are signed 32-bit integers. */
 const lowestPriority = -(2 ** 31);
 
-/** What of the cell decides who goes. */
+/** The parts of the cluster state that victim selection reads. */
 export interface VictimCell {
-  /** Brings the change log up to date with gangs and budgets. */
+  /** Writes pending gang and disruption budget changes to the change log. */
   settleJobs?(): void;
   snapshot: Snapshot;
   residents: Residents;
   gangs: Gangs;
   budgets: Budgets;
-  /** What speaks against nodes because of tasks in their domains; absent: nothing. */
+  /** The filters that reject nodes because of other tasks in their topology domains. Defaults to none. */
   domainFilters?: readonly DomainFilter[];
-  /** By job and minimum: what gangs cost that go as a whole, for one task and as long as nothing changes. */
+  /**
+   * Caches the cost of evicting a whole gang, by job and minimum size. Valid for one preemptor while the
+   * cluster state is unchanged.
+   */
   wholeGangs?: Map<string, Candidate>;
 }
 
-/** What a node would have of a resource if all left whose priority is below the limit, or who are leaving anyway. */
+/**
+ * Returns how much of a resource would be free on the node without its terminating tasks and its tasks with a
+ * priority below `limit`.
+ */
 export function clearable(
   { snapshot, residents }: Pick<VictimCell, 'snapshot' | 'residents'>,
   { resource, slot, limit }: { resource: string; slot: number; limit: number },
@@ -65,7 +84,7 @@ export function clearable(
   return sum;
 }
 
-/** Undefined: the task does not fit on that node, whoever goes. */
+/** Selects the victims on one node. Returns undefined if no permitted eviction makes the task fit there. */
 export function candidateOn(task: SchedulingTask, slot: number, cell: VictimCell): Candidate | undefined {
   const room = new Room(task, slot, cell);
   const victims = victimsOn(slot, { room, limit: victimLimit(task.priority) }, cell);
@@ -73,7 +92,7 @@ export function candidateOn(task: SchedulingTask, slot: number, cell: VictimCell
   return victims && withGangs(task, victims, cell);
 }
 
-/** What it costs if all of these go for the task, wherever they are. */
+/** Computes the cost of evicting all of these victims, which may be on different nodes. */
 export function candidateOf(
   { created }: SchedulingTask,
   victims: readonly Resident[],
@@ -102,7 +121,10 @@ function victimsOn(
   return [...protectedOnes, ...others].filter((resident) => !room.takeBack(resident));
 }
 
-/** Of each budget, the most important use it up; those beyond it are protected (kube-scheduler's order). */
+/**
+ * Splits tasks by whether a disruption budget protects them. As in kube-scheduler, the most important tasks
+ * use up each budget's allowance, and the rest are protected.
+ */
 function byProtection(
   residents: readonly Resident[],
   { budgets }: VictimCell,
@@ -114,7 +136,10 @@ function byProtection(
   return { protectedOnes, others };
 }
 
-/** With all members of the gangs that would be left too small. A gang costs the same on whichever of its nodes it is broken. */
+/**
+ * Adds the remaining members of every gang that would drop below its minimum size, and computes the cost.
+ * Evicting a gang costs the same on each of its nodes, so that result is cached.
+ */
 function withGangs(task: SchedulingTask, victims: readonly Resident[], cell: VictimCell): Candidate {
   const { residents, gangs, wholeGangs } = cell;
   const [first, second] = victims;
@@ -138,7 +163,10 @@ function violationsOf(victims: readonly Resident[], { budgets }: VictimCell): nu
   return victims.filter((victim) => !use.spares(victim)).length;
 }
 
-/** A volume that is made for the task takes the same disk as what it asks for itself. */
+/**
+ * Adds the size of the volumes to provision to the task's ephemeral-storage request, because both use the
+ * same disk.
+ */
 function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingTask, 'requests' | 'ports'> {
   const bytes = bytesToMake(task, snapshot);
   if (bytes === 0) return task;
@@ -146,16 +174,19 @@ function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingT
   return { requests: { ...requests, [diskResource]: (requests[diskResource] ?? 0) + bytes }, ports };
 }
 
-/** What is left on a node for what the task asks for, the task itself taken off: resources, GPUs, ports, and its place in domains. */
+/**
+ * Tracks whether the preemptor fits on a node while victims are removed and reprieved. Checks resources,
+ * GPUs, host ports and topology constraints.
+ */
 class Room {
   readonly #left: Record<string, number> = {};
   readonly #ports: readonly string[];
   readonly #slot: number;
   readonly #snapshot: Snapshot;
   readonly #gpuMilli: number;
-  /** The shares of GPUs that go back with those taken off. */
+  /** The GPU shares of the tasks that are currently removed. */
   readonly #returned = new Set<DeviceShares>();
-  /** Those that refuse the node as it is; the others stay out of it. */
+  /** The topology filters that currently reject the node. Filters that already pass are ignored. */
   readonly #refusing: readonly DomainFilter[];
   readonly #takenOff = new Set<Resident>();
 
@@ -185,7 +216,7 @@ class Room {
     this.#takeOff(resident);
   }
 
-  /** False, and nothing changed, when the task would no longer fit beside the resident. */
+  /** Reprieves a victim. Returns false, and changes nothing, if the preemptor would no longer fit. */
   takeBack(resident: Resident): boolean {
     if (this.conflictsWith(resident)) return false;
     const { requests } = resident;
@@ -199,7 +230,7 @@ class Room {
     return true;
   }
 
-  /** The domains as they are; the room is of no use afterwards. */
+  /** Restores the shared topology counts. The object must not be used afterwards. */
   restore(): void {
     for (const resident of this.#takenOff) this.#putBack(resident);
   }
@@ -208,7 +239,10 @@ class Room {
     return this.#hasDevices && this.#refusing.every((filter) => filter.admits(this.#slot));
   }
 
-  /** A part of a GPU must be free on one, a whole one to nobody else: the sum says too little. */
+  /**
+   * Checks individual GPUs, because the total is not enough: a fraction must fit on one GPU, and a whole GPU
+   * must be unshared.
+   */
   get #hasDevices(): boolean {
     if (this.#gpuMilli === 0) return true;
     const free = this.#snapshot.deviceFree(this.#slot, this.#returned);
@@ -228,7 +262,10 @@ class Room {
   }
 }
 
-/** Higher priority first, then members of gangs, then who has run longer, then by name. */
+/**
+ * Orders tasks by importance: higher priority first, then gang members, then the longest running, then by
+ * name.
+ */
 function byImportance(left: Resident, right: Resident): number {
   if (left.priority !== right.priority) return right.priority - left.priority;
   if (!left.gang !== !right.gang) return left.gang ? -1 : 1;
@@ -236,7 +273,7 @@ function byImportance(left: Resident, right: Resident): number {
   return left.key < right.key ? -1 : 1;
 }
 
-/** `victims` in order of importance. */
+/** Computes the cost of evicting `victims`, which must be sorted most important first. */
 function costOf(victims: readonly Resident[], cell: VictimCell, nowMs: number): Candidate {
   const [first] = victims;
   if (!first)
@@ -258,17 +295,26 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
   return (seconds * ((requests['cpu'] ?? 0) + (requests[gpuMilli] ?? 0))) / 1000;
 }
 
-/** Whole hours since 1970: what is compared must stay as it is while candidates are remembered. */
+/**
+ * Rounds a creation timestamp up to whole hours since 1970. Using this instead of the current time keeps the
+ * costs of cached candidates valid.
+ */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);
 }
 
-/** Hours of computing weigh more than how many are disturbed; a few minutes do not. */
+/**
+ * Rounds lost work down to hours, so that hours of lost work outweigh the number of victims but a few minutes
+ * do not.
+ */
 function wholeHours(seconds: number): number {
   return Math.floor(seconds / 3600);
 }
 
-/** Negative: the left is cheaper. Zero: only the name of the node can decide. */
+/**
+ * Compares two preemption candidates. A negative result means that the left is cheaper, and zero leaves the
+ * choice to the node order.
+ */
 export function compareCandidates(left: Candidate, right: Candidate): number {
   if (left.violations !== right.violations) return left.violations - right.violations;
   if (left.highest !== right.highest) return left.highest < right.highest ? -1 : 1;

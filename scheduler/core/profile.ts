@@ -1,8 +1,8 @@
 /**
- * Which plugins decide for the tasks of one schedulerName, grouped by extension point, with the working
- * memory of their decisions: columns that are reused from decision to decision.
+ * A scheduling profile: the plugins for one schedulerName, grouped by extension point, and the scratch
+ * buffers that are reused between decisions.
  *
- * Invariant: everything a decision depends on is in the profile's plugins, the snapshot and the task.
+ * Invariant: a decision depends only on the profile's plugins, the snapshot and the task.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
@@ -41,11 +41,14 @@ export type SlotScorer = Scorer & Required<Pick<Plugin, 'scoreSlot'>>;
 
 export interface PluginEntry {
   plugin: Plugin;
-  /** What its score counts beside the others'; default 1. */
+  /** The weight of the plugin's score relative to other plugins. Defaults to 1. */
   weight?: number;
-  /** Its unrounded score decides between nodes of equal total; of several the first that has a say, then best fit. */
+  /**
+   * Whether the plugin's unrounded score breaks ties between nodes with the same total. The first such plugin
+   * that applies to the task is used, with BestFit as the fallback.
+   */
   breaksTies?: boolean;
-  /** Where it has a say, the scorers of these names have none. */
+  /** The names of scorers that are skipped whenever this plugin applies to a task. */
   insteadOf?: readonly string[];
 }
 
@@ -53,7 +56,7 @@ export interface WeightedScorer {
   plugin: Scorer;
   weight: number;
   insteadOf?: readonly string[];
-  /** Its scores in the decision under way, by slot. */
+  /** A buffer for the plugin's scores in the current decision, indexed by node slot. */
   column: Float64Array;
 }
 
@@ -62,7 +65,10 @@ export interface SlotForms {
   scorers: readonly { plugin: SlotScorer; weight: number; insteadOf?: readonly string[] }[];
 }
 
-/** In the order they are asked: cheap and telling filters first. Weights as in kube-scheduler. */
+/**
+ * The default plugins in execution order, with cheap and selective filters first. The weights follow
+ * kube-scheduler.
+ */
 export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: prioritySort },
   { plugin: schedulingGates },
@@ -89,26 +95,31 @@ export const defaultPlugins: readonly PluginEntry[] = [
 const packers: readonly Plugin[] = [fragmentation, firstFit, bestFit];
 const withoutPacking = defaultPlugins.filter(({ plugin }) => !packers.includes(plugin));
 
-/** For services that want air rather than whole nodes left over: empties before full ones, cpu and memory in step. */
+/**
+ * The `spread` profile, for services that need headroom more than the cluster needs empty nodes. Prefers
+ * empty nodes and balanced CPU and memory use.
+ */
 export const spreadingPlugins: readonly PluginEntry[] = [
   ...withoutPacking,
   { plugin: leastAllocated, breaksTies: true },
   { plugin: balancedAllocation },
 ];
 
-/** Borg's hybrid: full nodes, and on each as little left of one resource as of the others. */
+/**
+ * The `hybrid` profile, after Borg: fills nodes while stranding as little of any one resource as possible.
+ */
 export const hybridPlugins: readonly PluginEntry[] = [...defaultPlugins, { plugin: stranding, weight: 2 }];
 
-/** Services apart from batch work, for cells that grow and shrink. */
+/** The `segregate` profile: keeps services and batch tasks on separate nodes, for autoscaled clusters. */
 export const segregatingPlugins: readonly PluginEntry[] = [
   ...defaultPlugins,
   { plugin: lifeSegregation, weight: 2 },
 ];
 
-/** Best fit for all, GPUs or not. */
+/** The `best-fit` profile: packs all tasks by best fit, including GPU tasks. */
 export const bestFitPlugins: readonly PluginEntry[] = [...withoutPacking, { plugin: bestFit }];
 
-/** By the name a scheduler process is told. */
+/** The built-in profiles, by the name given to `--profile`. */
 export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
   ['pack', defaultPlugins],
   ['spread', spreadingPlugins],
@@ -117,10 +128,13 @@ export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
   ['best-fit', bestFitPlugins],
 ]);
 
-/** A filter's mark must stay below `absent`. */
+/** The maximum number of filters. Each filter's one-byte mark must be less than `absent` (255). */
 const maxFilters = 254;
 
-/** The states of the filters that have a say in a task, in the order of `Profile.filters`. */
+/**
+ * Each filter's `preFilter` state for a task, in the order of `Profile.filters`. Undefined for filters that
+ * do not apply.
+ */
 export type FilterStates = readonly unknown[];
 
 export class Profile {
@@ -129,11 +143,20 @@ export class Profile {
   readonly #gates: readonly Gate[];
   readonly filters: readonly Filter[];
   readonly scorers: readonly WeightedScorer[];
-  /** Names of scorers whose unrounded score decides between nodes of equal total: the first that has a say. */
+  /**
+   * The names of the scorers whose unrounded score can break ties. The first that applies to the task is
+   * used.
+   */
   readonly tieBreakers: readonly string[];
-  /** The same filters and scorers, when all of them answer for one node at a time; undefined otherwise. */
+  /**
+   * The filters and scorers in their single-node form, or undefined unless all of them can evaluate a single
+   * node.
+   */
   readonly slotForms: SlotForms | undefined;
-  /** Of the decision under way, by slot: what the filters said, and the weighted sum of the scores. */
+  /**
+   * Buffers for the current decision, indexed by node slot: the filter results and, in `totals`, the weighted
+   * sum of the scores.
+   */
   verdicts = new Uint8Array(0);
   totals = new Float64Array(0);
 
@@ -142,12 +165,15 @@ export class Profile {
     this.plugins = plugins;
     const [sort, ...more] = plugins.filter(isQueueSort);
     if (!sort || more.length > 0)
-      throw new ApiError('Invalid', 'a profile needs exactly one plugin with queueSort');
+      throw new ApiError(
+        'Invalid',
+        'a scheduler profile must have exactly one plugin that implements queueSort',
+      );
     this.queueSort = (left, right) => sort.queueSort(left, right);
     this.#gates = plugins.filter((plugin): plugin is Gate => plugin.preEnqueue !== undefined);
     this.filters = plugins.filter(isFilter);
     if (this.filters.length > maxFilters)
-      throw new ApiError('Invalid', `a profile may have at most ${maxFilters} filters`);
+      throw new ApiError('Invalid', `a scheduler profile can have at most ${maxFilters} filter plugins`);
     this.scorers = entries.flatMap(({ plugin, weight = 1, insteadOf }) =>
       isScorer(plugin)
         ? [{ plugin, weight, column: new Float64Array(0), ...(insteadOf ? { insteadOf } : {}) }]
@@ -158,13 +184,16 @@ export class Profile {
     this.slotForms = slotFormsOf(this);
   }
 
-  /** The task with a signature that covers all the plugins read. */
+  /** Returns the task with its labels added to its signature if any plugin reads task labels. */
   sign(task: SchedulingTask): SchedulingTask {
     if (!this.plugins.some(({ readsTaskLabels }) => readsTaskLabels)) return task;
     return { ...task, signature: `${task.signature}\n${task.identity.key}` };
   }
 
-  /** Why the task is not to be placed now, and which plugin says so. */
+  /**
+   * Returns the plugin that keeps the task out of the queue and its reason, or undefined if the task may be
+   * scheduled.
+   */
   heldBack(task: SchedulingTask): { plugin: string; reason: string } | undefined {
     for (const plugin of this.#gates) {
       const reason = plugin.preEnqueue(task);
@@ -173,7 +202,7 @@ export class Profile {
     return undefined;
   }
 
-  /** Makes the working memory large enough for a cluster of that size. */
+  /** Grows the scratch buffers to hold at least `size` node slots. */
   prepare(size: number): void {
     if (size <= this.verdicts.length) return;
     this.verdicts = new Uint8Array(size * 2);
@@ -182,7 +211,10 @@ export class Profile {
   }
 }
 
-/** Of scorers that have something to say, in the profile's order: those that are heard. */
+/**
+ * Removes the scorers that another applicable scorer replaces through `insteadOf`, keeping the profile's
+ * order.
+ */
 export function heard<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
   willing: readonly T[],
 ): readonly T[] {
@@ -190,7 +222,7 @@ export function heard<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Pl
   return replaced.length === 0 ? willing : willing.filter(({ plugin }) => !replaced.includes(plugin.name));
 }
 
-/** Of scorers that are heard: whose unrounded score decides between nodes of equal total. */
+/** Returns the active scorer whose unrounded score breaks ties between nodes with the same total. */
 export function tieBreakerOf<T extends { plugin: Plugin }>(
   tieBreakers: readonly string[],
   scorers: readonly T[],
@@ -211,7 +243,10 @@ function isScorer(plugin: Plugin): plugin is Scorer {
   return plugin.score !== undefined && plugin.preScore !== undefined;
 }
 
-/** Sums of whole numbers do not depend on their order; with others nothing is kept from task to task. */
+/**
+ * Returns the plugins in their single-node form, which enables score caching. All weights must be
+ * non-negative integers, because only integer sums are independent of the order of addition.
+ */
 function slotFormsOf({ filters, scorers }: Pick<Profile, 'filters' | 'scorers'>): SlotForms | undefined {
   const ownFilters = filters.filter((plugin): plugin is SlotFilter => plugin.admits !== undefined);
   const ownScorers = scorers.flatMap((scorer) => {

@@ -1,11 +1,11 @@
 /**
- * One decision: which node a task goes to, or why to none. Pure: the same snapshot and task always give
- * the same decision, and neither is changed.
+ * Makes one scheduling decision: picks a node for a task, or explains why none fits. The result depends only
+ * on the snapshot and the task, and neither is modified.
  *
  *   preFilter → filter → (explain) | preScore → score → select
  *
- * Ties: the higher total of rounded, weighted scores; then the tighter fit; then the order of nodes (node-order.ts), which
- * for the default scheduler is that of their names.
+ * The highest total of rounded, weighted scores wins. Ties go to the tighter fit, then to the node order
+ * (node-order.ts), which is by name for the default scheduler.
  */
 
 import type { SchedulingTask } from './cell/scheduling-task.ts';
@@ -19,7 +19,7 @@ export type Decision = Placement | Refusal;
 export interface Placement {
   node: string;
   slot: number;
-  /** Weighted sum, and each plugin's rounded part of it, of the chosen node. */
+  /** The chosen node's weighted total score. `scores` holds each plugin's rounded score. */
   score: number;
   scores: { plugin: string; score: number }[];
 }
@@ -29,18 +29,27 @@ export interface Refusal {
   explanation: Explanation;
 }
 
-/** What one point of total is worth in `nodeValue`; no fit weighs as much. */
+/** The multiplier for the total score in `nodeValue`. It exceeds any tie-breaking score. */
 export const worthOfTotal = 1024;
 
-/** Fits are rounded to a millionth, to a power of two, so that sums of values are exact in any order. */
+/**
+ * Tie-breaking scores are rounded to multiples of 2^-20 (about a millionth), so that floating-point sums are
+ * exact in any order.
+ */
 const fitGrain = 2 ** 20;
 
-/** One number to compare nodes by: the total first, then the fit. */
+/**
+ * Combines a node's total score and its tie-breaking score into one comparable number, in which the total
+ * dominates.
+ */
 export function nodeValue(total: number, fit: number): number {
   return total * worthOfTotal + Math.round(Math.min(fit, worthOfTotal - 1) * fitGrain) / fitGrain;
 }
 
-/** `known`: states of the filters that were worked out before and still hold. */
+/**
+ * Picks the best node for the task by scanning all nodes. `known` can supply `preFilter` states that are
+ * still valid.
+ */
 export function scheduleTask(
   profile: Profile,
   snapshot: Snapshot,
@@ -64,13 +73,16 @@ export function scheduleTask(
 
 export interface RankedNode {
   node: string;
-  /** Weighted sum, and each plugin's rounded part of it. */
+  /** The node's weighted total score. */
   score: number;
-  /** `why`: what the score comes from; empty where a plugin does not say. */
+  /**
+   * Each plugin's rounded score and weight. `why` explains the score, and is empty if the plugin gives no
+   * explanation.
+   */
   scores: { plugin: string; score: number; weight: number; why: string }[];
 }
 
-/** Every node that would take the task, in the order of preference; the first is what scheduleTask chooses. */
+/** Returns all feasible nodes for the task, best first. The first is the node that scheduleTask chooses. */
 export function rankNodes(profile: Profile, snapshot: Snapshot, task: SchedulingTask): RankedNode[] {
   if (scheduleTask(profile, snapshot, task).node === undefined) return [];
   const scorers = scoreNodes(profile, snapshot, task);
@@ -93,7 +105,7 @@ export function rankNodes(profile: Profile, snapshot: Snapshot, task: Scheduling
     }));
 }
 
-/** The slots of all nodes that would take the task, in no order that means anything. */
+/** Returns the slots of all nodes that pass the filters, in no particular order. */
 export function feasibleSlots(profile: Profile, snapshot: Snapshot, task: SchedulingTask): number[] {
   profile.prepare(snapshot.size);
   const states = profile.filters.map((filter) => filter.preFilter(task, snapshot));
@@ -112,7 +124,10 @@ function filterNodes({ filters, verdicts }: Profile, snapshot: Snapshot, states:
   }
 }
 
-/** Leaves the totals in the profile; gives the scorers that have a say in this task, with their states. */
+/**
+ * Writes each node's total score to `profile.totals`, and returns the scorers that applied, with their
+ * states.
+ */
 function scoreNodes(
   profile: Profile,
   snapshot: Snapshot,
@@ -132,7 +147,7 @@ function scoreNodes(
   return scorers;
 }
 
-/** By slot; empty where nothing breaks ties but the name. */
+/** Returns the tie-breaking score of each node slot, or an empty array if only the node order breaks ties. */
 function fitsOf({ tieBreakers }: Profile, scorers: readonly WeightedScorer[]): Float64Array {
   return tieBreakerOf(tieBreakers, scorers)?.column ?? noFits;
 }
@@ -141,7 +156,7 @@ function addRounded(totals: Float64Array, column: Float64Array, weight: number, 
   for (let slot = 0; slot < size; slot++) totals[slot]! += weight * Math.floor(column[slot]!);
 }
 
-/** There is at least one feasible slot. */
+/** Returns the slot of the best node. Requires at least one feasible node. */
 function bestSlot({ verdicts, totals }: Profile, { size, rank }: Snapshot, fits: Float64Array): number {
   let best = -1;
   let bestValue = -1;

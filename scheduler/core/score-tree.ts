@@ -1,34 +1,40 @@
 /**
- * The best of all slots at any time: a tournament over slots by (value, name), where a change of one slot
- * is played again only as far up as it matters. The lowest round is played in groups of neighbouring slots,
- * so that a change mostly touches no more memory than its own group.
+ * A tournament tree that tracks the best node slot, by value and then by node order. Updating a slot replays
+ * only the matches whose outcome can change. Each leaf is a group of adjacent slots, so most updates touch
+ * only one group's memory.
  *
- * Invariant: after `set` or `build`, every group holds its best slot and every inner node the better of its
- * two children. Ranks may be renumbered between calls, as long as the order of the slots that were not
- * `set` stays the same.
+ * Invariant: after `set` or `build`, each leaf holds the best slot of its group and each inner node the
+ * better of its two children. Ranks may be renumbered between calls, as long as the slots that were not `set`
+ * keep their order.
  */
 
-/** Value of a slot that cannot be chosen; all others are 0 or more. */
+/** The value of a node slot that cannot be chosen. All other values are at least 0. */
 export const infeasible = -1;
 const nobody = -1;
 const groupBits = 4;
 
-/** By how much one search lowers the value of a slot: 0 for most slots, never more. */
+/**
+ * Returns a penalty that is added to a node slot's value for one search. It is 0 for most slots and never
+ * positive.
+ */
 export type Handicap = (slot: number) => number;
 
-/** Slots in the order of their values. */
+/** A structure that finds the node slot with the highest value. */
 export interface Ranking {
-  /** By slot; filled in before `build`, changed by `set` after it. */
+  /** The value of each node slot. Write it directly before `build`, and only through `set` afterwards. */
   readonly values: Float64Array;
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
-  /** The best slot, some values lowered; -1 when there is none. */
+  /** Returns the best node slot after applying the penalties, or -1 if no node is feasible. */
   bestWith(handicap: Handicap | undefined, rank: Int32Array): number;
 }
 
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
-  /** Inner node n has children 2n and 2n+1; from `#groups` on they are the groups. Holds slots. */
+  /**
+   * The winning slot of each tree node. Node n has children 2n and 2n+1, and the leaves start at index
+   * `#groups`.
+   */
   readonly #winners: Int32Array;
   readonly #groups: number;
 
@@ -57,7 +63,7 @@ export class ScoreTree implements Ranking {
     }
   }
 
-  /** Plays the whole tournament, after `values` was filled in. */
+  /** Builds the whole tree from `values`. */
   build(rank: Int32Array): void {
     const winners = this.#winners;
     for (let group = 0; group < this.#groups; group++)
@@ -66,7 +72,7 @@ export class ScoreTree implements Ranking {
       winners[at] = this.#better(winners[2 * at]!, winners[2 * at + 1]!, rank);
   }
 
-  /** Branch and bound from the root. */
+  /** Returns the best slot after applying the penalties, by a branch-and-bound search from the root. */
   bestWith(handicap: Handicap | undefined, rank: Int32Array): number {
     const { values } = this;
     const winners = this.#winners;
@@ -89,7 +95,8 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // The side without the handicapped winner first: what it gives bounds the other.
+        // Search the subtree without the penalized winner first, because its result helps to prune the other
+        // subtree.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

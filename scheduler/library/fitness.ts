@@ -1,4 +1,4 @@
-/** Which plugins of the core decide for a scheduler of the library: what its options come to. */
+/** Builds a scheduling profile from the options passed to the library's `taskScheduler`. */
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
 import type { Plugin } from '../core/plugin.ts';
@@ -14,8 +14,9 @@ import { type PluginEntry, Profile } from '../core/profile.ts';
 import { isolatedPlugin } from '../user-plugins/isolated-plugin.ts';
 
 /**
- * Which of the nodes that will do: the fullest, so that others stay whole, or the emptiest; by the share of these resources
- * that is used, on average. None: it does not matter.
+ * How to choose among feasible nodes, by the mean utilization of the listed resources. `pack` prefers the
+ * fullest node, which keeps others empty, and `spread` prefers the emptiest. An empty list means no
+ * preference.
  */
 export type Fitness = { pack: readonly string[] } | { spread: readonly string[] };
 
@@ -40,7 +41,7 @@ export function profileFor({ fitness, plugins }: ProfileOptions): Profile {
 const offered: Plugin<object> = {
   ...nodeUnschedulable,
   name: 'Offered',
-  explain: () => [{ reason: 'without an offer' }],
+  explain: () => [{ reason: 'without a resource offer' }],
 };
 
 function fitnessPlugin(fitness: Fitness): Plugin<never, Packed[]> {
@@ -59,7 +60,10 @@ function fitnessPlugin(fitness: Fitness): Plugin<never, Packed[]> {
   };
 }
 
-/** In this process, with nothing between: whoever calls the library has written it, and hears what it throws. */
+/**
+ * Adapts a user's plugin to run in this process without a sandbox. The library's caller wrote the plugin, and
+ * receives any error that it throws.
+ */
 function entryOf(plugin: SchedulerPlugin): PluginEntry {
   const { name, weight = 1, readsFree = false, filter, score } = plugin;
   const description = { name, weight, readsFree, filters: filter !== undefined, scores: score !== undefined };

@@ -1,5 +1,6 @@
 /**
- * Gantry's scheduler for programs that place tasks themselves, on offers of Mesos or on nodes of any kind:
+ * Gantry's scheduler as a library, for programs that place their own tasks on Mesos offers or on any other
+ * kind of node:
  *
  *   import { taskScheduler } from 'gantry/scheduler';
  *   const { assignments, unplaced } = taskScheduler({ fitness: { pack: ['cpu'] } }).scheduleOnce(tasks, offers);

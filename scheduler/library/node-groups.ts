@@ -1,37 +1,42 @@
 /**
- * Machines that come and go with the work: how many of a group to add, and which may leave. Decisions alone; whoever owns
- * the machines acts on them.
+ * Autoscaling rules for the scheduler library: how many nodes to add to a group and which to remove. The
+ * library only returns decisions, and the caller acts on them.
  */
 import type { Quantities } from '../../client/framework/offer.ts';
 import type { OfferedNode } from './offered-nodes.ts';
 
 type NamedNode = Pick<OfferedNode, 'name' | 'labels'>;
 
-/** Nodes that are alike. Idle are those on which no task runs. */
+/** An autoscaled group of identical nodes. A node is idle if it runs no tasks. */
 export interface NodeGroup {
   name: string;
-  /** Its nodes are those that have all of these. */
+  /** A node belongs to the group if it has all of these labels. */
   labels: Readonly<Record<string, string>>;
-  /** With fewer idle nodes than this, as many are to come as make `maxIdle`. */
+  /** If fewer nodes than this are idle, enough nodes are added to reach `maxIdle`. */
   minIdle: number;
-  /** Idle nodes above this may go. */
+  /** The maximum number of idle nodes. Idle nodes above this number are removed. */
   maxIdle: number;
-  /** Nodes in all, idle or not; default none and no limit. */
+  /** The minimum and maximum total number of nodes. They default to 0 and unlimited. */
   minSize?: number;
   maxSize?: number;
-  /** From one decision to the next; default 300. Tasks that fit nowhere do not wait for it, and each counts once in it. */
+  /**
+   * The minimum time between scaling decisions. Defaults to 300. Scale-up for unschedulable tasks ignores the
+   * cooldown, but counts each task only once per cooldown period.
+   */
   cooldownSeconds?: number;
-  /** Of those that may go, first where most idle nodes have one value of this label. */
+  /**
+   * A node label to balance by: nodes are removed first from the label value that has the most idle nodes.
+   */
   balancedBy?: string;
-  /** What one more of its nodes would offer; with it, nodes are added for tasks that fit nowhere. */
+  /** The resources that a new node would offer. If set, nodes are also added for unschedulable tasks. */
   resources?: Quantities;
 }
 
 export interface ScalingDecision {
   group: string;
-  /** How many nodes are to come. */
+  /** The number of nodes to add. */
   add: number;
-  /** Names of nodes that may go. Nothing is placed there until the cooldown is over. */
+  /** The names of the nodes to remove. No tasks are placed on them until the cooldown expires. */
   remove: readonly string[];
 }
 
@@ -45,17 +50,17 @@ export function isOfGroup({ labels: wanted }: NodeGroup, { labels }: Pick<Offere
   return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }
 
-/** What is known of a group when it is decided on. */
+/** The current state of a node group, as input to a scaling decision. */
 export interface GroupState {
-  /** Nodes it has, less those that were told to go. */
+  /** The number of nodes in the group, excluding nodes already chosen for removal. */
   size: number;
   idle: readonly NamedNode[];
-  /** How many more the tasks that fit nowhere would need. */
+  /** The number of additional nodes that unschedulable tasks need. */
   shortfall: number;
   isCoolingDown: boolean;
 }
 
-/** Undefined: all is as it should be. */
+/** Decides how to scale the group. Returns undefined if no change is needed. */
 export function decideGroup(group: NodeGroup, state: GroupState): ScalingDecision | undefined {
   const { name, minIdle, maxIdle, minSize = 0, maxSize = Number.POSITIVE_INFINITY } = group;
   const { size, idle, shortfall, isCoolingDown } = state;
@@ -68,7 +73,10 @@ export function decideGroup(group: NodeGroup, state: GroupState): ScalingDecisio
   return { group: name, add: 0, remove: leaving(idle, excess, group.balancedBy) };
 }
 
-/** One after the other from where most are; without a label to balance by, the last by name. */
+/**
+ * Picks `count` nodes to remove, each from the label value with the most idle nodes. Without a label, picks
+ * the last nodes by name.
+ */
 function leaving(idle: readonly NamedNode[], count: number, label: string | undefined): string[] {
   const domains = new Map<string, string[]>();
   for (const { name, labels } of idle) {

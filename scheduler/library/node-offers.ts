@@ -1,11 +1,16 @@
-/** The nodes of a cluster as offers, for whoever places its tasks with the library. */
+/**
+ * Converts a cluster's nodes into resource offers, for programs that place tasks with the scheduler library.
+ */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Offer } from '../../client/framework/offer.ts';
 import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 import { footprintOf } from '../core/cell/scheduling-task.ts';
 
-/** What `tasks` leave of each node. Nodes that take no tasks are left out: cordoned, tainted, or not ready. */
+/**
+ * Returns one offer per node, with the resources that `tasks` leave free. Skips nodes that are cordoned,
+ * tainted or not ready.
+ */
 export function offersOf(nodes: readonly Node[], tasks: readonly Task[]): Offer[] {
   const free = new Map<string, NodeFacts>();
   for (const node of nodes) {

@@ -1,9 +1,9 @@
 /**
- * The offers that are at hand and the tasks that run, by node, as the cluster state is to have them: a node has what is
- * offered of it beside what its tasks hold.
+ * Tracks the outstanding offers and running tasks of each node, and mirrors them into the cluster state. A
+ * node's allocatable resources are the sum of its offers and its tasks' requests.
  *
- * Invariant: after `settle`, nothing fits on a node that offers nothing. Such a node stays as long as tasks run there,
- * since others mind them, or it was offered lately.
+ * Invariant: after `settle`, no task fits on a node without offers. Such a node is retained while it runs
+ * tasks, which affect other tasks' constraints, or if it was offered recently.
  */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -12,12 +12,12 @@ import type { ClusterState } from '../cluster-state.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 
-/** Among the resources: how many ports a node has, or a task needs. */
+/** The name of the synthetic resource that counts the ports a node offers or a task needs. */
 export const portCount = 'ports';
 
 type NodeLabels = Readonly<Record<string, string>>;
 
-/** An offer, and what it comes to. */
+/** An offer with its resources parsed into numeric amounts. */
 export interface Valued {
   offer: Offer;
   amounts: ResourceAmounts;
@@ -27,19 +27,19 @@ export interface OfferedNode {
   readonly name: string;
   labels: NodeLabels;
   readonly offers: Map<string, Valued & { sinceMs: number }>;
-  /** By id. */
+  /** The tasks running on the node, by task ID. */
   readonly running: Map<string, SchedulingTask>;
-  /** When it was offered last; undefined: never, or somebody else took it. */
+  /** The time of the node's last offer. Undefined if it was never offered or the offer was withdrawn. */
   offeredMs: number | undefined;
-  /** Until then nothing is placed there: it was told to go. */
+  /** The time until which no task is placed on the node, because it was chosen for removal. */
   leavingMs: number;
-  /** As the cluster state has it. */
+  /** The node as last written to the cluster state. */
   shown?: NodeFacts;
 }
 
 export class OfferedNodes {
   readonly #state: ClusterState;
-  /** How long a node without offers and tasks is remembered. */
+  /** How long a node with no offers and no tasks is retained. */
   readonly #rememberMs: number;
   readonly #nodes = new Map<string, OfferedNode>();
   readonly #nodeOfOffer = new Map<string, string>();
@@ -78,7 +78,7 @@ export class OfferedNodes {
     this.#changed.add(node);
   }
 
-  /** Gives the offer, if it is at hand. */
+  /** Removes an offer and returns it, or returns undefined if it is not outstanding. */
   withdraw(id: string): Offer | undefined {
     const node = this.#nodes.get(this.#nodeOfOffer.get(id) ?? '');
     const held = node?.offers.get(id);
@@ -89,12 +89,12 @@ export class OfferedNodes {
     return held.offer;
   }
 
-  /** Everything that is offered of the node. */
+  /** Removes and returns all outstanding offers of the node. */
   takeOffers({ offers }: OfferedNode): Offer[] {
     return [...offers.keys()].flatMap((id) => this.withdraw(id) ?? []);
   }
 
-  /** The cluster state has it there. */
+  /** Records a task as running on the node. The caller must already have added it to the cluster state. */
   setRunning(task: SchedulingTask, name: string): void {
     const node = this.get(name);
     node.running.set(task.uid, task);
@@ -111,7 +111,7 @@ export class OfferedNodes {
     this.#changed.add(node);
   }
 
-  /** Nothing is placed there until then. Gives what was offered of it. */
+  /** Marks a node for removal, blocking placements until `leavingMs`. Returns its outstanding offers. */
   letGo(name: string, nowMs: number, leavingMs: number): Offer[] {
     const node = this.get(name);
     node.leavingMs = leavingMs;
@@ -119,12 +119,12 @@ export class OfferedNodes {
     return this.takeOffers(node);
   }
 
-  /** Brings the cluster state up to what is known now. */
+  /** Writes all changed nodes to the cluster state. */
   settle(nowMs: number): void {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // What changes with time alone is looked at again.
+      // Keep a node in the changed set while a timeout can still change its state.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);
@@ -149,7 +149,10 @@ export class OfferedNodes {
   }
 }
 
-/** Most offers are those of the call before again: comparing them is the greater part of the work. */
+/**
+ * A fast shallow comparison. Most offers repeat those of the previous call, so comparing them dominates the
+ * cost.
+ */
 function areEqual(
   left: Readonly<Record<string, unknown>>,
   right: Readonly<Record<string, unknown>>,
@@ -178,7 +181,7 @@ export function factsOfMachine(name: string, labels: NodeLabels, allocatable: Re
 
 const noImages: NodeFacts['images'] = new Map();
 
-/** Throws ApiError BadRequest for quantities that are none. */
+/** Parses an offer's resources. Throws ApiError BadRequest for an invalid quantity. */
 export function valued(offer: Offer): Valued {
   const { resources, ports = [] } = offer;
   const count = ports.reduce((sum, { begin, end }) => sum + end - begin + 1, 0);

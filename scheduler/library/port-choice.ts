@@ -1,15 +1,18 @@
-/** What is handed out: the offers of a node, the tasks that use them up, and which of its ports each task gets. */
+/**
+ * The scheduling result for one node: its offers, the tasks that consume them, and the ports assigned to each
+ * task.
+ */
 import type { Offer } from '../../client/framework/offer.ts';
 import type { TaskRequest } from './task-request.ts';
 
 export interface Assignment<Task extends TaskRequest = TaskRequest> {
   node: string;
-  /** All that were at hand for the node: they are used up together. */
+  /** All outstanding offers for the node. They are consumed together. */
   offers: Offer[];
   tasks: Assigned<Task>[];
 }
 
-/** The task as it was given, with the ports it gets. */
+/** The caller's task, with `ports` replaced by the assigned port numbers. */
 export type Assigned<Task extends TaskRequest = TaskRequest> = Omit<Task, 'ports'> & { ports: number[] };
 
 export function assignmentsOf<Task extends TaskRequest>(
@@ -28,7 +31,10 @@ function* portsOf(offers: readonly Offer[]): Generator<number, void> {
     for (const { begin, end } of ports) for (let port = begin; port <= end; port++) yield port;
 }
 
-/** There are enough: their number is one of the resources that were decided on. */
+/**
+ * Takes the next `count` free ports. Enough are always available, because the port count was scheduled as a
+ * resource.
+ */
 function taken(free: Iterator<number, void>, count: number): number[] {
   return Array.from({ length: count }, () => free.next().value ?? 0);
 }

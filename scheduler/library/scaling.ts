@@ -1,4 +1,7 @@
-/** Decides on the groups after each call: what is idle, what is short, and when each was decided on last. */
+/**
+ * Makes the scaling decision for each node group after a `scheduleOnce` call, from idle nodes, missing
+ * capacity and cooldowns.
+ */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
 import { growthFor } from '../cluster-autoscaler/growth.ts';
@@ -18,9 +21,12 @@ export interface ScalingOptions {
 
 export class Scaling {
   readonly #options: ScalingOptions;
-  /** By group. */
+  /** The time at which each group's cooldown expires, by group name. */
   readonly #coolUntilMs = new Map<string, number>();
-  /** By uid: tasks for which machines are on their way until then. */
+  /**
+   * The tasks for which nodes were already requested, by UID, with the time until which they are not counted
+   * again.
+   */
   readonly #providedMs = new Map<string, number>();
   #trial: Trial | undefined;
 
@@ -28,7 +34,10 @@ export class Scaling {
     this.#options = options;
   }
 
-  /** `refused`: tasks that fit nowhere. `leaving`: offers of nodes that may go. */
+  /**
+   * Decides how to scale each group, given the unschedulable tasks in `refused`. Also returns, as `leaving`,
+   * the offers of the nodes to remove.
+   */
   decide(
     refused: readonly SchedulingTask[],
     nowMs: number,
@@ -63,7 +72,10 @@ export class Scaling {
     return decision;
   }
 
-  /** The first group that would do for a task is asked for it. */
+  /**
+   * Returns the number of nodes that the group must add for unschedulable tasks. Each task is assigned to the
+   * first group that can run it.
+   */
   #shortfall(group: NodeGroup, refused: readonly SchedulingTask[], size: number, nowMs: number): number {
     const { resources, labels, name, maxSize = Number.POSITIVE_INFINITY } = group;
     const waiting = refused.filter(({ uid }) => !this.#providedMs.has(uid));

@@ -1,4 +1,7 @@
-/** What users of the library ask for, and what that is to the core: the fields of a manifest that mean the same. */
+/**
+ * A task as described by a user of the library. It is converted to the equivalent Task manifest fields for
+ * scheduling.
+ */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../api/kinds/tasks/task-spec.ts';
@@ -8,35 +11,43 @@ import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-tas
 import { portCount } from './offered-nodes.ts';
 
 export interface TaskRequest {
-  /** Unique among the tasks that wait or run. */
+  /** An ID that is unique among pending and running tasks. */
   id: string;
   requests: Quantities;
-  /** How many of the node's ports it needs; which ones, the assignment says. */
+  /** The number of host ports that the task needs. The assignment contains the port numbers. */
   ports?: number;
-  /** Which tasks are its like: those that have all of its labels. Plugins see them, too. */
+  /**
+   * The task's labels, which plugins can read. `uniqueBy` and `balancedBy` constraints consider the tasks
+   * that have all of these labels.
+   */
   labels?: Readonly<Record<string, string>>;
-  /** Higher goes first; of equals, in the order they are given. Default 0. */
+  /**
+   * Tasks with a higher priority are scheduled first, and ties are scheduled in the order given. Defaults to
+   * 0.
+   */
   priority?: number;
-  /** Nodes that break one of them are out of the question. */
+  /** Hard constraints. The task is never placed on a node that violates any of them. */
   constraints?: readonly Constraint[];
-  /** Nodes that keep them are preferred. */
+  /** Soft constraints. Nodes that satisfy them are preferred. */
   softConstraints?: readonly Constraint[];
 }
 
 export type Constraint =
-  /** The node's label has one of these values. */
+  /** Requires the node's label to have one of these values. */
   | { label: string; values: readonly string[] }
-  /** No two of its like on nodes with the same value of this label. */
+  /** Allows at most one matching task for each value of this node label. */
   | { uniqueBy: string }
-  /** As many of its like with one value of this label as with any other, give or take one. */
+  /** Spreads matching tasks evenly over the values of this node label, with a maximum skew of 1. */
   | { balancedBy: string }
-  /** Nobody else on its node. */
+  /** Requires that no other task runs on the node. */
   | { exclusive: true };
 
-/** Tasks come in many copies; these differ in nothing but what `asked` puts in. */
+/** Caches converted tasks, because requests often differ only in their ID and order. */
 const alike = new JsonMemo<SchedulingTask>(1000);
 
-/** `order`: where it stands among tasks of equal priority. */
+/**
+ * Converts a request to the scheduler's internal form. `order` is its position among tasks of equal priority.
+ */
 export function asked(request: TaskRequest, order: number): SchedulingTask {
   const { id, requests, ports, labels, priority, constraints, softConstraints } = request;
   const asksFor = [requests, ports, labels, priority, constraints, softConstraints];
@@ -67,7 +78,7 @@ function taskOf(request: TaskRequest): Task {
   };
 }
 
-/** Preferences all weigh the same. */
+/** The weight of every soft constraint. */
 const weight = 100;
 
 function affinityOf(request: TaskRequest): Affinity {

@@ -1,9 +1,10 @@
 /**
- * The scheduler's core for programs that place tasks themselves:
+ * The scheduler as a library, for programs that place their own tasks:
  *
- *   tasks, offers ──scheduleOnce──▶ what goes to which node, what fits nowhere and why, offers to give back
+ *   tasks, offers ──scheduleOnce──▶ assignments, unplaced tasks with reasons, offers to decline
  *
- * What it has assigned counts as running until it hears that it ended. It starts nothing and asks nobody.
+ * An assigned task counts as running until the caller reports it with `ended`. The library starts no tasks
+ * and makes no requests.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Offer } from '../../client/framework/offer.ts';
@@ -24,45 +25,57 @@ import { Scaling } from './scaling.ts';
 import { asked, type TaskRequest } from './task-request.ts';
 
 export interface TaskSchedulerOptions {
-  /** Default: pack cpu and memory. */
+  /** How to choose among feasible nodes. Defaults to packing by cpu and memory. */
   fitness?: Fitness;
-  /** Filters and scores of one's own, as the cluster's scheduler takes them. */
+  /** Custom filter and score plugins, in the same format as for the cluster's scheduler. */
   plugins?: readonly SchedulerPlugin[];
-  /** How long offers are kept for later calls; default 0: what a call does not use is given back by it. */
+  /**
+   * How long unused offers are held for later calls. Defaults to 0, so that each call returns the offers that
+   * it does not use.
+   */
   holdOffersSeconds?: number;
-  /** Nodes to add and to let go as the work asks for it. */
+  /** The node groups to make autoscaling decisions for. */
   groups?: readonly NodeGroup[];
   clock?: Pick<Clock, 'monotonicMs'>;
 }
 
 export interface TaskScheduler {
-  /** Throws ApiError BadRequest for an offer whose quantities are none; a task of that kind is left unplaced. */
+  /**
+   * Assigns tasks to offers. Throws ApiError BadRequest if an offer has an invalid quantity. A task with an
+   * invalid quantity is returned as unplaced.
+   */
   scheduleOnce<Task extends TaskRequest>(
     tasks: readonly Task[],
     offers?: readonly Offer[],
   ): SchedulingResult<Task>;
-  /** A task runs that was not assigned here, or before this program was started. */
+  /**
+   * Reports a running task that this scheduler did not assign, such as a task launched before this program
+   * started.
+   */
   started(task: TaskRequest, node: string): void;
-  /** It is over, or was never started. Unknown ones are no mistake. */
+  /** Reports that a task has terminated or was never launched. Unknown IDs are ignored. */
   ended(id: string): void;
-  /** The offer does not stand any more. */
+  /** Reports that an offer was rescinded. */
   withdraw(offerId: string): void;
 }
 
 export interface SchedulingResult<Task extends TaskRequest = TaskRequest> {
-  /** One for each node that got tasks. */
+  /** One assignment for each node that received tasks. */
   assignments: Assignment<Task>[];
   unplaced: Unplaced<Task>[];
-  /** To be given back. */
+  /** The offers that the caller should decline. */
   unused: Offer[];
   scaling: ScalingDecision[];
 }
 
 export interface Unplaced<Task extends TaskRequest = TaskRequest> {
   task: Task;
-  /** For people: `0/3 nodes are available: 3 insufficient cpu; closest n1 needs 500m more cpu`. */
+  /**
+   * A human-readable reason, such as `0/3 nodes are available: 3 insufficient cpu; closest node n1 needs 500m
+   * more cpu`.
+   */
   message: string;
-  /** Why how many nodes are out of the question, most frequent first. */
+  /** The reasons why nodes were rejected, each with its number of nodes, most frequent first. */
   reasons: { reason: string; count: number }[];
 }
 
@@ -123,14 +136,18 @@ class OfferScheduler implements TaskScheduler {
     return { assignments, unplaced, unused: [...expired, ...leaving, ...left], scaling };
   }
 
-  /** Those that can be decided on, and why not the others. */
+  /**
+   * Converts the requests for scheduling. Invalid and already running tasks are returned as unplaced, with
+   * the reason.
+   */
   #prepare<Task extends TaskRequest>(tasks: readonly Task[]) {
     const waiting = new Map<string, { task: Task; asked: SchedulingTask }>();
     const unplaced: Unplaced<Task>[] = [];
     for (const task of tasks) {
       const node = this.#nodes.nodeOfTask(task.id);
       try {
-        if (node !== undefined) throw new ApiError('AlreadyExists', `it runs already, on ${node}`);
+        if (node !== undefined)
+          throw new ApiError('AlreadyExists', `the task is already running on node ${node}`);
         waiting.set(task.id, { task, asked: this.#profile.sign(asked(task, this.#count++)) });
       } catch (error) {
         unplaced.push({ task, message: messageOf(error), reasons: [] });
@@ -143,12 +160,12 @@ class OfferScheduler implements TaskScheduler {
     for (const one of tasks) this.#queue.add(one.asked);
     const batch = this.#decider.decideBatch(tasks.length);
     for (const one of tasks) this.#queue.remove(one.asked.key);
-    // Whoever threw may have done so halfway through what is remembered of its class.
+    // A plugin that threw may have left the cached results half updated, so invalidate them.
     if (batch.failed.length > 0) this.#state.voidAnswers();
     return batch;
   }
 
-  /** Takes back those that came then or before. */
+  /** Removes and returns the offers received at or before `untilMs`. */
   #offersUntil(untilMs: number): Offer[] {
     const old: string[] = [];
     for (const { offers } of this.#nodes.all())
@@ -169,14 +186,14 @@ class OfferScheduler implements TaskScheduler {
 
   withdraw(offerId: string): void {
     const offer = this.#nodes.withdraw(offerId);
-    // Somebody else has what it offered: the node is not idle.
+    // Another framework may now be using the resources, so do not count the node as idle.
     if (offer) this.#nodes.get(offer.node).offeredMs = undefined;
   }
 }
 
 function reasonsOf({ reason, message, rejected }: Explanation): Omit<Unplaced, 'task'> {
   return {
-    message: reason === 'NoNodes' ? 'no node is offered' : message,
+    message: reason === 'NoNodes' ? 'no resource offers are available' : message,
     reasons: rejected.map(({ reason: why, count }) => ({ reason: why, count })),
   };
 }

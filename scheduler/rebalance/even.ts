@@ -1,11 +1,17 @@
-/** Machines equally full: a task goes from one of the fullest to an emptier one. */
+/**
+ * The `even` rebalancing objective: evens out node utilization by moving a task from one of the fullest nodes
+ * to an emptier node.
+ */
 import type { MovingCell, Relocation } from './moving-cell.ts';
 import type { Objective } from './objective.ts';
 import { moveApart } from './spread.ts';
 
-/** Nodes looked at, the fullest first. */
+/** The number of nodes to consider, starting with the fullest. */
 const maxNodes = 5;
-/** A move for less is not worth its while; it also keeps equals from changing places. */
+/**
+ * The minimum drop in utilization that justifies a move. It also prevents tasks from swapping between equally
+ * full nodes.
+ */
 const leastGain = 0.05;
 
 export const even: Objective = {
@@ -32,11 +38,11 @@ function bestFrom(cell: MovingCell, from: string): ReturnType<Objective['next']>
     const { to } = relocation;
     const after = [cell.fullness(from), cell.fullness(to)] as const;
     cell.takeBack(relocation);
-    // How far the fuller of the two comes down.
+    // The gain is how much the higher of the two nodes' utilizations drops.
     const gain = before - Math.max(...after);
     const text =
       `${from} is ${percent(before)} full, ${to} ${percent(cell.fullness(to))}; ` +
-      `then ${percent(after[0])} and ${percent(after[1])}`;
+      `after the move, ${percent(after[0])} and ${percent(after[1])}`;
     if (gain >= leastGain && gain > (best?.gain ?? 0)) best = { relocation, gain, text };
   }
   const made = best && cell.move(best.relocation.movable);

@@ -1,4 +1,7 @@
-/** Which tasks may be moved by choice, for the good of the cell: those that lose no work by it. Pure. */
+/**
+ * Selects the tasks that rebalancing may move voluntarily: tasks that lose no work by restarting. Pure
+ * functions.
+ */
 
 import { isMarked, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
@@ -9,7 +12,7 @@ import { controllerOf } from '../../api/meta/object-meta.ts';
 export interface Movable {
   task: Task;
   job: Job;
-  /** Another takes its place before it ends. */
+  /** Whether a replacement task is started before this task terminates. */
   standIn: boolean;
 }
 
@@ -18,12 +21,15 @@ const keepAnnotations = [
   ['karpenter.sh/do-not-disrupt', 'true'],
 ] as const;
 
-/** What autoscalers of Kubernetes leave alone is left alone here. */
+/** Reports whether the task has a Cluster Autoscaler or Karpenter annotation that forbids eviction. */
 export function isLeftAlone({ metadata: { annotations = {} } }: Task): boolean {
   return keepAnnotations.some(([name, value]) => annotations[name] === value);
 }
 
-/** `allowGaps`: also those that end before others take their places. */
+/**
+ * Returns the tasks that may be moved. With `allowGaps`, also includes tasks that must terminate before their
+ * replacement starts, causing downtime.
+ */
 export function movablesOf(
   { tasks, jobs }: { tasks: readonly Task[]; jobs: readonly Job[] },
   { allowGaps = false }: { allowGaps?: boolean } = {},
@@ -37,7 +43,7 @@ export function movablesOf(
   });
 }
 
-/** It is complete, and nothing of it is about to change. */
+/** Reports whether the job is a service with all replicas ready and no change in progress. */
 function isAtRest(job: Job): boolean {
   const { spec, status, metadata } = job;
   const wanted = wantedTasks(job);

@@ -1,8 +1,9 @@
 /**
- * A copy of a cell in which tasks change places, as the scheduler's core would have it: a stand-in finds its node while
- * the task is still there; without one, the task is made anew when it has gone.
+ * Simulates task moves on a copy of the cluster, using the real scheduling algorithm. A surge replacement is
+ * scheduled while the old task is still running. Without surge, the task is rescheduled after it has
+ * terminated.
  *
- * Invariant: what was moved can be taken back, last first, and the cell is as it was.
+ * Invariant: undoing the moves in reverse order restores the original state.
  */
 import { awayFrom } from '../../api/kinds/disruptions/detour.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
@@ -13,27 +14,27 @@ import { unbound } from '../placed-task.ts';
 import type { ForkedCell } from '../what-if/forked-cell.ts';
 import type { Movable } from './movable.ts';
 
-/** One task that changes its place; `from` is where it was before. */
+/** A simulated move of one task between two nodes. */
 export interface Relocation {
   movable: Movable;
   from: string;
   to: string;
 }
 
-/** What counts for how full a node is. */
+/** The resources that determine a node's utilization. */
 const measured = ['cpu', 'memory'] as const;
 
 export class MovingCell {
   readonly movables: readonly Movable[];
-  /** By uid. */
+  /** The current simulated node of each movable task, by task UID. */
   readonly #places = new Map<string, string>();
   readonly #nodes: ReadonlyMap<string, { node: Node; room: ResourceAmounts; used: ResourceAmounts }>;
   readonly #moved: Set<Task>;
   readonly #cell: ForkedCell;
-  /** By key of their job. */
+  /** The movable tasks of each job, by the job's `namespace/name`. */
   readonly jobs = new Map<string, Movable[]>();
 
-  /** `staying`: tasks that have their place. */
+  /** `staying` lists the tasks that must not be moved. */
   constructor(cell: ForkedCell, movables: readonly Movable[], staying: Iterable<Task>) {
     this.#cell = cell;
     this.#moved = new Set(staying);
@@ -61,23 +62,23 @@ export class MovingCell {
     return this.#nodes.get(node)?.node.metadata.labels ?? {};
   }
 
-  /** Where the task is by now. */
+  /** Returns the task's current node in the simulation. */
   placeOf({ metadata }: Task): string {
     return this.#places.get(metadata.uid ?? '') ?? '';
   }
 
-  /** Each task moves once at most. */
+  /** Reports whether the task can still be moved. Each task moves at most once. */
   mayMove({ task }: Movable): boolean {
     return !this.#moved.has(task);
   }
 
-  /** From 0 to 1: of the resource that is scarcest there. */
+  /** Returns the node's CPU or memory utilization, whichever is higher, from 0 to 1. */
   fullness(node: string): number {
     const { room = {}, used = {} } = this.#nodes.get(node) ?? {};
     return Math.max(...measured.map((name) => (room[name] ? (used[name] ?? 0) / room[name] : 0)));
   }
 
-  /** The node a waiting task would get now. */
+  /** Returns the node on which a pending task would be scheduled now. */
   nodeFor(task: Task): string | undefined {
     return this.#cell.decide(task).node;
   }
@@ -87,7 +88,10 @@ export class MovingCell {
     this.#count(task, node, 1);
   }
 
-  /** Moves the task to where the core would have it; undefined, and nothing has changed, when that is nowhere else. */
+  /**
+   * Moves the task to the node that the scheduler would choose. Returns undefined, and changes nothing, if
+   * that is not a different node.
+   */
   move(movable: Movable): Relocation | undefined {
     const { task, standIn } = movable;
     const from = this.placeOf(task);

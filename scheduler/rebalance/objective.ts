@@ -1,14 +1,20 @@
-/** What a rebalance is for. Each objective finds the next moves that bring the cell closer to it, or none. */
+/**
+ * The interface for rebalancing objectives. Each objective finds the next moves that improve the cluster
+ * toward its goal.
+ */
 import type { MovingCell, Relocation } from './moving-cell.ts';
 
 export interface Step {
-  /** Made already, in this order. */
+  /** The moves, in the order in which they have already been applied to the simulation. */
   relocations: Relocation[];
-  /** What they are good for, in words and numbers. */
+  /** A human-readable description of what the moves achieve. */
   gain: string;
 }
 
 export interface Objective {
-  /** At most so many moves; undefined when nothing is gained by them, and the cell is as it was. */
+  /**
+   * Finds and applies the next step, of at most `atMost` moves. Returns undefined, and changes nothing, if no
+   * step would help.
+   */
   next(cell: MovingCell, atMost: number): Step | undefined;
 }

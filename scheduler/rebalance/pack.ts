@@ -1,11 +1,14 @@
-/** Fewer machines in use: one whose tasks all find room on others that are in use becomes free. */
+/**
+ * The `pack` rebalancing objective: empties a node whose tasks all fit on other nodes that are already in
+ * use.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Movable } from './movable.ts';
 import type { MovingCell, Relocation } from './moving-cell.ts';
 import type { Objective, Step } from './objective.ts';
 import { moveApart } from './spread.ts';
 
-/** `tasks` are all that hold something of a node, but for those that every node has. */
+/** Creates the objective. `tasks` must contain all bound tasks except those of PerNode jobs. */
 export function pack(tasks: readonly Task[]): Objective {
   return {
     next(cell, atMost) {
@@ -41,5 +44,5 @@ function emptied(
     for (const made of relocations.reverse()) cell.takeBack(made);
     return undefined;
   }
-  return { relocations, gain: `${name} becomes free` };
+  return { relocations, gain: `${name} becomes empty` };
 }

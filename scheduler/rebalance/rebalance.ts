@@ -1,9 +1,9 @@
 /**
- * Which moves bring the most, and what each brings: tried by the scheduler's core on a copy of the cell, one after
- * the other. Pure.
+ * Plans the most useful task moves and describes the benefit of each, by simulating them in sequence on a
+ * copy of the cluster. Has no side effects.
  *
- * Invariants: a step for one objective undoes nothing of those before it in the order, so the steps come to an end, and
- * there is nothing left to do when all have been made. No task moves twice.
+ * Invariants: a step for one objective never undoes progress on an earlier objective, so planning terminates
+ * and nothing remains to do once all moves are made. No task moves twice.
  */
 import { placeKeyOf } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -18,7 +18,7 @@ import { pack } from './pack.ts';
 import { roomFor } from './room.ts';
 import { spread } from './spread.ts';
 
-/** In the order in which they matter. The last two undo each other. */
+/** The rebalancing objectives, most important first. `pack` and `even` work against each other. */
 export const objectiveNames = ['room', 'spread', 'pack', 'even'] as const;
 export type ObjectiveName = (typeof objectiveNames)[number];
 
@@ -28,7 +28,7 @@ export interface Move {
   to: string;
   objective: ObjectiveName;
   gain: string;
-  /** Its place is taken before it ends. */
+  /** Whether a replacement task is started before this task terminates. */
   standIn: boolean;
 }
 
@@ -36,7 +36,7 @@ export interface RebalanceOptions {
   objectives: ReadonlySet<ObjectiveName>;
   atMost: number;
   allowGaps?: boolean;
-  /** Tasks that stay where they are, as `placeKeyOf` names them. */
+  /** The tasks that must not be moved, identified by `placeKeyOf`. */
   staying?: ReadonlySet<string>;
 }
 

@@ -36,7 +36,9 @@ describe('a scheduler of the library', () => {
         reasons: [{ reason: 'insufficient cpu', count: 2 }],
       },
     ]);
-    expect(taskScheduler().scheduleOnce([task('lost')]).unplaced[0]?.message).toBe('no node is offered');
+    expect(taskScheduler().scheduleOnce([task('lost')]).unplaced[0]?.message).toBe(
+      'no resource offers are available',
+    );
   });
 
   it('hands each task back as it was given, with ports of its own', () => {
@@ -106,7 +108,7 @@ describe('a scheduler of the library', () => {
     const alone = task('alone', { constraints: [{ exclusive: true }] });
     scheduler.started(alone, 'n');
     expect(scheduler.scheduleOnce([task('a'), alone], [offer('n')]).unplaced).toMatchObject([
-      { message: 'it runs already, on n' },
+      { message: 'the task is already running on node n' },
       { reasons: [{ reason: expect.stringContaining('anti-affinity'), count: 1 }] },
     ]);
     scheduler.ended('alone');
