@@ -27,16 +27,6 @@ import { up as upCluster } from './local/up.ts';
 import type { DirectoryFlags, DownOptions, Output, StatusOptions, UpOptions } from './options.ts';
 import { PartFailure } from './readiness.ts';
 
-export { drainTroubles, planLoss } from '../operations/plan/loss-plan.ts';
-export { plan } from '../operations/plan/manifest-plan.ts';
-export { planRebalance, rebalance } from '../operations/plan/rebalance.ts';
-export { simLive } from '../operations/simulate/live-trace.ts';
-export { simPolicies } from '../operations/simulate/policies.ts';
-export { replayRecording } from '../operations/simulate/replay.ts';
-export { sim } from '../operations/simulate/simulate.ts';
-export { whyQueued } from '../operations/why/queue-why.ts';
-export { why } from '../operations/why/task-why.ts';
-export { objectiveNames } from '../scheduler/rebalance/rebalance.ts';
 export { finishCaRotation, rotateCa } from './credentials/rotate-ca.ts';
 export { rotateTokenKeys } from './credentials/rotate-token-keys.ts';
 export { moveData } from './etcd/move.ts';

@@ -9,6 +9,7 @@ import {
   type MemberReport,
   recoveryAdvice,
 } from '../api/kinds/control-plane/control-plane.ts';
+import { isLeaseHeld } from '../api/kinds/control-plane/lease-state.ts';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { Lease, Node } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -116,7 +117,9 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
     ...items.map(({ metadata }) => metadata.name).filter((name) => name.startsWith('gantry-scheduler-')),
   ]);
   // Few clusters have one, and who has used it for a while need not miss it.
-  const mesos = items.find(({ metadata, spec }) => metadata.name === masterLease.name && isHeld(spec, nowMs));
+  const mesos = items.find(
+    ({ metadata, spec }) => metadata.name === masterLease.name && isLeaseHeld(spec, nowMs),
+  );
   if (mesos) names.add(mesos.metadata.name);
   return [...names].map((name) => {
     const part = name.replace('gantry-', '');
@@ -131,14 +134,6 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
     const since = isWell ? '' : `, not heard for ${silentSeconds} s`;
     return { part, isWell, words: `led by ${holderIdentity}${since}` };
   });
-}
-
-/** Whether somebody leads by it now. */
-export function isHeld(
-  { holderIdentity, renewTime = '', leaseDurationSeconds = 0 }: Lease['spec'],
-  nowMs: number,
-): boolean {
-  return Boolean(holderIdentity) && nowMs - Date.parse(renewTime) <= leaseDurationSeconds * 1000;
 }
 
 async function nodes(client: Client): Promise<Row> {

@@ -1,4 +1,5 @@
 /** The cell as the API server has it now, for the questions of `why`, `plan` and `plan drain`. */
+
 import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
 import {
   Job,
@@ -17,7 +18,6 @@ import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
-import type { Output } from '../lib/terminal/output.ts';
 import type { CellClaims } from '../scheduler/cell-objects.ts';
 import type { Profile } from '../scheduler/core/profile.ts';
 import {
@@ -27,6 +27,7 @@ import {
   profileOf,
 } from '../scheduler/profile-choice.ts';
 import { leaseNameOf, profileAnnotation } from '../scheduler/scheduler.ts';
+import type { WarningHandler } from './warnings.ts';
 
 export interface LiveCell {
   nodes: Node[];
@@ -74,33 +75,33 @@ export async function readNamespaces(client: Client, namespaces: readonly string
   return { nodes: [], tasks, namespaces: own, jobs, podBudgets: [], claims, priorityClasses: [] };
 }
 
-/** Undefined for those who may not read all of it; says so on `output`. */
-export function ifReadable<T>(answer: Promise<T>, output: Pick<Output, 'err'>): Promise<T | undefined> {
+/** Resolves to undefined, with a warning, if the user lacks permission to read it. */
+export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (!hasReason(error, 'Forbidden')) throw error;
-    output.err(`warning: what would help cannot be tried out: ${error.message}\n`);
+    onWarning(`what would help cannot be tried out: ${error.message}`);
     return undefined;
   });
 }
 
 /**
- * As the flags say; else what the scheduler of that name runs with, as far as its lease tells. Says on `output` what is
- * missing, and which plugins fail from now on.
+ * The named profile, or else the one that the scheduler has published in its lease. Warns about plugins that are
+ * unavailable here, and later about plugins that fail.
  */
 export async function profileOfScheduler(
   client: Client,
   { profile: named, schedulerName = defaultScheduler }: ProfileFlags & { schedulerName?: string },
-  output: Pick<Output, 'err'>,
+  onWarning: WarningHandler,
 ): Promise<Profile> {
   const { plugins, ...settings } = named === undefined ? await settingsOf(client, schedulerName) : {};
   if (plugins !== undefined)
-    output.err(
-      `warning: ${schedulerName} has plugins of its own (${plugins}); to ask them too, give its --profile FILE\n`,
+    onWarning(
+      `${schedulerName} has plugins of its own (${plugins}); to ask them too, give its --profile FILE`,
     );
   const { profile, userPlugins } =
     named === undefined ? await profileOf(settings) : await chooseProfile({ profile: named });
   userPlugins?.onFailure(({ plugin, message }) =>
-    output.err(`warning: plugin ${plugin} failed and has no say: ${message}\n`),
+    onWarning(`plugin ${plugin} failed and has no say: ${message}`),
   );
   return profile;
 }

@@ -1,8 +1,7 @@
-/** What `gantry describe` and `gantry why` say of the size of a job's tasks. */
+/** What `gantry describe` says of the size of a job's tasks. */
 
 import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job } from '../../api/kinds/jobs/job.ts';
-import { conditionOf } from '../../api/meta/conditions.ts';
 import { type Entry, line, moment, optionalSection } from './outline.ts';
 import { amounts } from './task.ts';
 
@@ -27,10 +26,4 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
     ...line('Stays as it is', scaledBy && `${scaledBy.join(' and ')}: the number of tasks follows the use`),
     ...optionalSection('Containers', containers),
   ]);
-}
-
-/** Whether its tasks have the size that their work needs, and if not, why; undefined: the job does not ask for that. */
-export function sizeText({ metadata, status }: Job): string | undefined {
-  const message = conditionOf(status.conditions, 'RightSized')?.message;
-  return message === undefined ? undefined : `size of job ${metadata.namespace}/${metadata.name}: ${message}`;
 }

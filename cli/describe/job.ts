@@ -1,11 +1,12 @@
 /** A job as an outline: what it wants, how far it is, its template and its tasks. */
+
 import type { Job } from '../../api/kinds/jobs/job.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { scaleLines } from '../../operations/jobs/scale-reason.ts';
-import { byName } from '../tasks/task-arrivals.ts';
+import { byName } from '../../operations/objects/task-name.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { sizeEntries } from './job-size.ts';

@@ -17,6 +17,7 @@ import { parseDuration, parseTimeout } from '../../lib/terminal/age.ts';
 import { standInTrouble } from '../../operations/nodes/stand-ins.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
+import { printWarnings } from '../output/report.ts';
 import type { Session } from '../session.ts';
 import { cordon, nodeNames } from './cordon.ts';
 
@@ -57,8 +58,8 @@ export const drain: CommandFunction<DrainOptions> = async (context, args, option
 
 /** Before it begins: who fits nowhere else, and which services will be away for a while. */
 async function tellTroubles(context: CommandContext, { client }: Session, node: string): Promise<void> {
-  const { drainTroubles } = await context.localCluster();
-  const { homeless: tasks, gaps } = await drainTroubles(client, node, context.io);
+  const { drainTroubles } = await import('../../operations/plan/loss-plan.ts');
+  const { homeless: tasks, gaps } = await drainTroubles(client, node, printWarnings(context.io));
   for (const { task, why } of tasks.slice(0, namedAtMost))
     context.io.err(`${task} fits on no other node: ${why}\n`);
   if (tasks.length > namedAtMost)

@@ -4,11 +4,17 @@
  * request more or less. Changes nothing.
  */
 
+import type { Output } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { type LossOptions, planLoss } from '../../operations/plan/loss-plan.ts';
+import { type PlannedTask, planManifest } from '../../operations/plan/manifest-plan.ts';
 import type { CommandFunction } from '../command.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
-import { movesWanted, type RebalanceFlags } from './rebalance.ts';
+import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
+import { lossPlanData, lossPlanText } from './loss-report.ts';
+import { manifestPlanData, manifestPlanText } from './manifest-report.ts';
+import { printRebalancePlan, type RebalanceFlags } from './rebalance.ts';
 
 export interface PlanOptions extends FileOptions, RebalanceFlags {
   output?: string;
@@ -16,17 +22,16 @@ export interface PlanOptions extends FileOptions, RebalanceFlags {
   allNamespaces?: boolean;
 }
 
+/** The exit code if a task would stay pending or wait in its queue. */
+const exitCodePending = 2;
+
 export const plan: CommandFunction<PlanOptions> = async (context, args, options) => {
-  const { output, profile } = options;
-  if (output !== undefined && output !== 'json')
-    throw new UsageError(`unknown output ${JSON.stringify(output)}: want json`);
-  const json = output === 'json';
+  const { io, clock } = context;
+  const { profile } = options;
+  const json = wantsJson(options.output);
   if (args[0] === 'rebalance') {
     if (args.length > 1) throw new UsageError(`plan rebalance looks at all nodes, not at ${args[1]} alone`);
-    const cluster = await context.localCluster();
-    const wanted = movesWanted(options, cluster);
-    const { client } = await context.session();
-    return cluster.planRebalance({ client, json, profile, ...wanted }, context.io);
+    return printRebalancePlan(context, { ...options, json });
   }
   if (args[0] === 'resize') {
     const { planResize } = await import('../jobs/plan-resize.ts');
@@ -34,15 +39,30 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   }
   if (args.length > 0) {
     const { client } = await context.session();
-    const { planLoss } = await context.localCluster();
-    return planLoss({ client, json, profile, ...lossOf(args) }, context.io);
+    return printLossPlan({ client, json, profile, ...lossOf(args) }, io);
   }
   const manifests = await readManifests(context, options);
   const session = await context.session();
   const wanted = await wantedObjects(manifests, session, options);
-  const { plan: answer } = await context.localCluster();
-  return answer({ client: session.client, wanted, json, profile }, context.io);
+  const { client } = session;
+  const result = await planManifest({ client, clock, wanted, profile, onWarning: printWarnings(io) });
+  io.out(json ? jsonText(manifestPlanData(result)) : manifestPlanText(result));
+  return result.placementPlanned && (result.queued > 0 || result.tasks.some(isPending)) ? exitCodePending : 0;
 };
+
+/** Returns the exit code. */
+export async function printLossPlan(
+  { json, ...options }: Omit<LossOptions, 'onWarning'> & { json: boolean },
+  io: Output,
+): Promise<number> {
+  const result = await planLoss({ ...options, onWarning: printWarnings(io) });
+  io.out(json ? jsonText(lossPlanData(result)) : lossPlanText(result));
+  return result.tasks.some(isPending) ? exitCodePending : 0;
+}
+
+function isPending({ node }: PlannedTask): boolean {
+  return node === undefined;
+}
 
 function lossOf([kind = '', ...targets]: readonly string[]): { kind: 'drain' | 'lose'; targets: string[] } {
   if (kind !== 'drain' && kind !== 'lose')

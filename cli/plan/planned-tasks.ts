@@ -1,7 +1,8 @@
-/** How plans are told: equal tasks in one line, and as JSON. */
+/** Presents planned tasks as a table, with equal tasks in one row, or as JSON data. */
+
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import type { PlannedTask } from '../../scheduler/what-if/plan-tasks.ts';
+import type { PlannedTask } from '../../operations/plan/manifest-plan.ts';
 
 /** Ends with a line break; empty when nothing is planned. */
 export function planTable(planned: readonly PlannedTask[]): string {

@@ -1,8 +1,18 @@
 /** `gantry rebalance`: moves tasks of services to better places, one at a time. */
 
 import { parseDuration } from '../../lib/terminal/age.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import type { CommandFunction, LocalCluster } from '../command.ts';
+import {
+  type ObjectiveName,
+  objectiveNames,
+  planRebalance,
+  type RebalanceRun,
+  rebalance as runRebalance,
+} from '../../operations/plan/rebalance.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { jsonText, printWarnings } from '../output/report.ts';
+import { moveText, rebalancePlanData, rebalancePlanText, rebalanceResultText } from './rebalance-report.ts';
 
 export interface RebalanceFlags {
   moves?: string;
@@ -17,8 +27,6 @@ interface RebalanceOptions extends RebalanceFlags {
   profile?: string;
 }
 
-type Objective = LocalCluster['objectiveNames'][number];
-
 const usualMoves = '10';
 const usualAims = 'room,spread';
 const usualTimeout = '15m';
@@ -30,19 +38,44 @@ export const rebalance: CommandFunction<RebalanceOptions> = async (context, args
   if (output !== undefined && (output !== 'json' || !dryRun))
     throw new UsageError('-o: want json, with --dry-run');
   const timeoutMs = parseDuration(timeout, '--timeout');
-  const cluster = await context.localCluster();
-  const wanted = { ...movesWanted(options, cluster), profile };
+  if (dryRun) return printRebalancePlan(context, { ...options, json: output === 'json' });
+  const wanted = movesWanted(options);
   const { client } = await context.session();
-  if (dryRun) return cluster.planRebalance({ client, json: output === 'json', ...wanted }, context.io);
-  const { clock, signal } = context;
-  return cluster.rebalance({ client, clock, signal, timeoutMs, ...wanted }, context.io);
+  const { clock, signal, io } = context;
+  return rebalanceAndReport({ client, clock, signal, timeoutMs, profile, ...wanted }, io);
 };
 
+/** Returns exit code 1 if a move failed or the command was interrupted. */
+export async function rebalanceAndReport(
+  run: Omit<RebalanceRun, 'onWarning' | 'onMove'>,
+  io: Output,
+): Promise<number> {
+  const result = await runRebalance({
+    ...run,
+    onWarning: printWarnings(io),
+    onMove: (outcome) => (outcome.moved ? io.out(moveText(outcome)) : io.err(moveText(outcome))),
+  });
+  io.out(rebalanceResultText(result, run));
+  return result.failed > 0 || run.signal.aborted ? 1 : 0;
+}
+
+export async function printRebalancePlan(
+  { session, io }: CommandContext,
+  { json, profile, ...flags }: RebalanceFlags & { json: boolean; profile?: string },
+): Promise<number> {
+  const wanted = movesWanted(flags);
+  const { client } = await session();
+  const plan = await planRebalance({ client, profile, onWarning: printWarnings(io), ...wanted });
+  io.out(json ? jsonText(rebalancePlanData(plan)) : rebalancePlanText(plan, wanted));
+  return 0;
+}
+
 /** Throws UsageError. */
-export function movesWanted(
-  { moves = usualMoves, for: aims = usualAims, allowGaps = false }: RebalanceFlags,
-  { objectiveNames }: Pick<LocalCluster, 'objectiveNames'>,
-): { atMost: number; objectives: Objective[]; allowGaps: boolean } {
+function movesWanted({ moves = usualMoves, for: aims = usualAims, allowGaps = false }: RebalanceFlags): {
+  atMost: number;
+  objectives: ObjectiveName[];
+  allowGaps: boolean;
+} {
   if (!/^[1-9]\d{0,5}$/.test(moves)) throw new UsageError('--moves: want a whole number, 1 or more');
   const objectives = aims.split(',').map((word) => {
     const name = objectiveNames.find((known) => known === word.trim());

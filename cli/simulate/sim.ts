@@ -1,7 +1,15 @@
-/** `gantry sim`: the scheduler over a trace or a checkpoint of the cluster. Handed on to the code that can run it. */
+/** `gantry sim`: runs the scheduler on a trace, a recording or a checkpoint of the cluster. */
 
+import type { Output } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import type { CommandFunction } from '../command.ts';
+import { simulationCsv, simulationSvg } from '../../operations/simulate/charts.ts';
+import { runLiveTrace } from '../../operations/simulate/live-trace.ts';
+import { comparePolicies, type PolicyOptions } from '../../operations/simulate/policies.ts';
+import { replayRecording } from '../../operations/simulate/replay.ts';
+import { runSimulation } from '../../operations/simulate/simulate.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { jsonText, printWarnings } from '../output/report.ts';
+import { liveSummaryText, replayText, studyText, summaryText } from './reports.ts';
 
 export interface SimCommandOptions {
   nodes?: string;
@@ -22,41 +30,77 @@ export interface SimCommandOptions {
 }
 
 const forms = ['text', 'json', 'csv', 'svg'] as const;
+type Form = (typeof forms)[number];
+
 const defaultTrials = 11;
 const maxTrials = 1000;
 
 export const sim: CommandFunction<SimCommandOptions> = async (context, args, options) => {
   if (args.length > 0) throw new UsageError('files are given with --nodes and --trace');
-  const { nodes, trace, output = 'text', profile } = options;
+  const { output = 'text', profile, recording } = options;
   const form = forms.find((known) => known === output);
   if (!form) throw new UsageError(`unknown output ${JSON.stringify(output)}: want ${forms.join(', ')}`);
-  const { sim: run, replayRecording, simPolicies, simLive } = await context.localCluster();
   refuseMisplaced(options);
-  if (options.live) {
-    const asked = liveOptions(options, form);
-    const { clock, signal, io } = context;
-    return simLive({ ...asked, client: (await context.session()).client, clock, signal }, io);
-  }
+  if (options.live) return simLive(context, liveOptions(options, form));
   if (options.policies) return simPolicies(policyOptions(options, form), context.io);
-  if (options.recording !== undefined) {
-    const asked = {
-      file: options.recording,
-      json: form === 'json',
-      ...(profile === undefined ? {} : { profile }),
-    };
-    return replayRecording(asked, context.io);
-  }
-  const request = {
-    client: async () => (await context.session()).client,
-    ...(nodes === undefined ? {} : { nodesFile: nodes }),
-    ...(trace === undefined ? {} : { traceFile: trace }),
-    ...(profile === undefined ? {} : { profile }),
-    form,
-    ends: options.ends ?? true,
-    compactionTrials: trialsOf(options.compaction),
-  };
-  return run(request, context.io);
+  if (recording === undefined) return simTrace(context, options, form);
+  const replay = await replayRecording({ file: recording, profile });
+  context.io.out(form === 'json' ? jsonText(replay) : replayText(replay));
+  return replay.differences.length === 0 ? 0 : 1;
 };
+
+async function simTrace(
+  { session, io }: CommandContext,
+  options: SimCommandOptions,
+  form: Form,
+): Promise<number> {
+  const files = { nodesFile: options.nodes, traceFile: options.trace };
+  const trials = trialsOf(options.compaction);
+  const simulation = await runSimulation({
+    ...files,
+    client: async () => (await session()).client,
+    profile: options.profile,
+    ends: options.ends ?? true,
+    // Compaction is slow, and charts do not show it.
+    compactionTrials: form === 'csv' || form === 'svg' ? 0 : trials,
+    onWarning: printWarnings(io),
+  });
+  const { summary, samples } = simulation;
+  if (form === 'csv') io.out(simulationCsv(simulation));
+  else if (form === 'svg') io.out(simulationSvg(simulation, files));
+  else io.out(form === 'json' ? jsonText({ ...summary, samples }) : summaryText(summary));
+  return 0;
+}
+
+async function simLive(
+  { session, clock, signal, io }: CommandContext,
+  { json, ...options }: ReturnType<typeof liveOptions>,
+): Promise<number> {
+  const { client } = await session();
+  await runLiveTrace({
+    ...options,
+    client,
+    clock,
+    signal,
+    onStart: ({ tasks, seconds, namespace }) =>
+      io.err(`${tasks} tasks come within ${Math.ceil(seconds)} s, in namespace ${namespace}\n`),
+    onSummary: (summary) => io.out(json ? jsonText(summary) : liveSummaryText(summary)),
+  });
+  return 0;
+}
+
+export async function simPolicies(
+  { json, ...options }: PolicyOptions & { json: boolean },
+  io: Output,
+): Promise<number> {
+  if (json) io.out(jsonText(await comparePolicies(options)));
+  else
+    await comparePolicies({
+      ...options,
+      onStudy: (study, index) => io.out(`${index > 0 ? '\n' : ''}${studyText(study)}`),
+    });
+  return 0;
+}
 
 function refuseMisplaced({
   live,

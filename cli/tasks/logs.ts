@@ -10,14 +10,14 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
-import { isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
+import { byName, isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
 import { type LogQuery, logSources } from '../../operations/watch/task-logs.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { endedTasks } from './ended-tasks.ts';
 import { LinePrinter, showLog } from './log-view.ts';
-import { byName, taskArrivals } from './task-arrivals.ts';
+import { taskArrivals } from './task-arrivals.ts';
 
 export interface LogsOptions {
   follow?: boolean;

@@ -1,8 +1,10 @@
 /** Every task a selector finds, once each, those of later too: what following a whole job's log goes by. */
+
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { byName } from '../../operations/objects/task-name.ts';
 
 const pauseMs = 1000;
 
@@ -28,9 +30,4 @@ export async function* taskArrivals(
     }
     await sleep(clock, pauseMs, signal);
   }
-}
-
-/** By index and attempt, as numbers: web-2-0 before web-10-0. */
-export function byName(left: Task, right: Task): number {
-  return left.metadata.name.localeCompare(right.metadata.name, 'en', { numeric: true });
 }

@@ -12,11 +12,13 @@
  *
  * Whoever asks for more than the pages needs a key, as a bearer token. Whose it is, the door says.
  */
+
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import {
@@ -29,9 +31,8 @@ import {
 } from '../../client/transport/http-server.ts';
 import type { About, Viewer } from '../../cluster/options.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { Output as CommandOutput } from '../../lib/terminal/output.ts';
-import { whyQueued } from '../../operations/why/queue-why.ts';
-import { why } from '../../operations/why/task-why.ts';
+import { explain } from '../../operations/why/explain.ts';
+import { explanationJson } from '../../operations/why/explanation-json.ts';
 import { type Door, keyOf } from './door.ts';
 import { mostActionBytes, readAction } from './read-action.ts';
 import { SharedAnswers } from './shared-answers.ts';
@@ -156,7 +157,7 @@ function serveObjects(server: HttpServer, { door, signal }: DashboardSetting, an
 /** What these answer depends on who asks. */
 function serveQuestions(
   server: HttpServer,
-  { door, signal }: DashboardSetting,
+  { door, signal, clock }: DashboardSetting,
   answers: SharedAnswers,
 ): void {
   const serve = <Params = unknown>(
@@ -174,12 +175,13 @@ function serveQuestions(
     if (target === undefined) throw new ApiError('BadRequest', 'target: want an object such as job/web');
     return JSON.stringify(await allowedActions({ ...about, target }));
   });
-  serve<Record<'namespace' | 'name', string>>('/why/:namespace/:name', ({ params }, { client }) =>
-    said((output) => why({ client, task: params, json: true }, output)),
-  );
-  serve<Record<'namespace' | 'name', string>>('/why/:namespace/job/:name', ({ params }, { client }) =>
-    said((output) => whyQueued({ client, job: params, json: true }, output)),
-  );
+  const serveWhy = (path: string, { kind }: { kind: string }) =>
+    serve<Record<'namespace' | 'name', string>>(path, async ({ params: { namespace, name } }, { client }) => {
+      const object = { kind, name, text: `${kind.toLowerCase()}/${name}` };
+      return explanationJson(await explain(object, { client, clock, namespace, onWarning: () => {} }));
+    });
+  serveWhy('/why/:namespace/:name', Task);
+  serveWhy('/why/:namespace/job/:name', Job);
 }
 
 /** Pages name the properties that they show, at any depth: nothing else is sent. */
@@ -215,13 +217,6 @@ function serveActions(server: HttpServer, door: Door): void {
 function aboutIn(request: HttpRequest): About {
   const query = queryOf(request);
   return { target: query.get('target') ?? undefined, namespace: query.get('namespace') ?? undefined };
-}
-
-/** By the command. */
-async function said(command: (output: CommandOutput) => Promise<unknown>): Promise<string> {
-  let text = '';
-  await command({ out: (part) => (text += part), err: () => {}, isTerminal: false, colours: false });
-  return text;
 }
 
 function notShown(url: string): ApiError {

@@ -1,4 +1,5 @@
-/** The tasks that a word of the command line means, and the one of them for commands that take one. */
+/** Resolves a name such as `web`, `job/web` or `svc/web` to the tasks that it refers to. */
+
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { names } from '../../api/kinds/names.ts';
 import {
@@ -16,10 +17,26 @@ import {
 import { isServing, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
-import type { Session } from '../../cli/session.ts';
-import { byName } from '../../cli/tasks/task-arrivals.ts';
+import type { Client } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import type { Discovery } from './discovery.ts';
 import { checkName } from './target.ts';
+
+export interface NamespaceScope {
+  client: Client;
+  namespace: string;
+}
+
+export interface ObjectReference {
+  group?: string;
+  /** Absent: the name is that of a task or of a job. */
+  kind?: string;
+  name: string;
+  /** The reference as the user wrote it, for error messages. */
+  text: string;
+}
+
+const expectedForms = 'name a task, task/NAME, job/NAME, deploy/NAME or svc/NAME';
 
 /** A Pod is a task in another form: people who come from kubectl write `pod/web-0-0`. */
 export function isTaskKind(kind: string): boolean {
@@ -36,7 +53,7 @@ const selectingKinds: readonly Resource<Selecting>[] = [Deployment, ReplicaSet, 
 export async function tasksSelector(
   kind: string,
   name: string,
-  { client, namespace }: Session,
+  { client, namespace }: NamespaceScope,
 ): Promise<string | undefined> {
   if (kind === Job.kind) return `${jobNameLabel}=${name}`;
   if (kind === Framework.kind) return `${frameworkLabel}=${name}`;
@@ -56,35 +73,50 @@ export async function tasksSelector(
   throw new ApiError('NotFound', `service ${name} selects no tasks`);
 }
 
-/**
- * `web-0-0`, `task/web-0-0`, or `web`, `job/web` and `svc/web`: then the first of their tasks in the first of `phases` that has
- * one, rather one that is ready, but none that is told to end.
- * Throws UsageError on other kinds, ApiError NotFound when there is no such task.
- */
-export async function taskNamed(
-  word: string,
-  session: Session,
-  phases: readonly TaskPhase[] = ['Running'],
-): Promise<string> {
-  const [first = '', second, ...more] = word.split('/');
+/** Parses `NAME` or `TYPE/NAME`. Throws UsageError for anything longer. */
+export async function parseReference(text: string, discovery: Discovery): Promise<ObjectReference> {
+  const [first = '', second, ...more] = text.split('/');
   checkName(second ?? first);
-  if (second === undefined) {
-    // Whoever names what is no task is told of the task, if it is no job either.
-    if (await isTask(first, session)) return first;
-    return (await firstTask(`${jobNameLabel}=${first}`, session, phases)) ?? first;
-  }
-  const { kind } = await session.discovery.one(first);
-  if (more.length === 0 && isTaskKind(kind)) return second;
-  const labelSelector = more.length > 0 ? undefined : await tasksSelector(kind, second, session);
-  if (labelSelector === undefined)
-    throw new UsageError('name a task, task/NAME, job/NAME, deploy/NAME or svc/NAME');
-  const found = await firstTask(labelSelector, session, phases);
-  if (found !== undefined) return found;
-  const wanted = phases.length > 1 ? '' : ` that is ${phases}`;
-  throw new ApiError('NotFound', `${word} has no task${wanted} in namespace ${session.namespace}`);
+  if (second === undefined) return { name: first, text };
+  const { group, kind } = await discovery.one(first);
+  if (more.length > 0) throw new UsageError(expectedForms);
+  return { group, kind, name: second, text };
 }
 
-function isTask(name: string, { client, namespace }: Session): Promise<boolean> {
+/** `findTask` for a reference that is not parsed yet. */
+export async function taskNamed(
+  text: string,
+  scope: NamespaceScope & { discovery: Discovery },
+  phases: readonly TaskPhase[] = ['Running'],
+): Promise<string> {
+  return findTask(await parseReference(text, scope.discovery), scope, phases);
+}
+
+/**
+ * The name of the task that the reference stands for. For a workload or a service, that is its first task in the first of
+ * `phases` that has one; ready tasks are preferred and terminating ones are skipped.
+ * Throws UsageError for kinds without tasks, and ApiError NotFound if no task matches.
+ */
+export async function findTask(
+  { kind, name, text }: ObjectReference,
+  scope: NamespaceScope,
+  phases: readonly TaskPhase[],
+): Promise<string> {
+  if (kind === undefined) {
+    // A name that is neither a task nor a job is returned as it is, so that the caller reports a missing task.
+    if (await isTask(name, scope)) return name;
+    return (await firstTask(`${jobNameLabel}=${name}`, scope, phases)) ?? name;
+  }
+  if (isTaskKind(kind)) return name;
+  const labelSelector = await tasksSelector(kind, name, scope);
+  if (labelSelector === undefined) throw new UsageError(expectedForms);
+  const found = await firstTask(labelSelector, scope, phases);
+  if (found !== undefined) return found;
+  const wanted = phases.length > 1 ? '' : ` that is ${phases}`;
+  throw new ApiError('NotFound', `${text} has no task${wanted} in namespace ${scope.namespace}`);
+}
+
+function isTask(name: string, { client, namespace }: NamespaceScope): Promise<boolean> {
   return client.get(Task, { namespace, name }).then(
     () => true,
     (error: unknown) => {
@@ -96,7 +128,7 @@ function isTask(name: string, { client, namespace }: Session): Promise<boolean> 
 
 async function firstTask(
   labelSelector: string,
-  { client, namespace }: Session,
+  { client, namespace }: NamespaceScope,
   phases: readonly TaskPhase[],
 ): Promise<string | undefined> {
   const { items } = await client.list(Task, { namespace, labelSelector });
@@ -107,4 +139,9 @@ async function firstTask(
     if (first) return (found.find(isServing) ?? first).metadata.name;
   }
   return undefined;
+}
+
+/** By index and attempt, as numbers: web-2-0 before web-10-0. */
+export function byName(left: Task, right: Task): number {
+  return left.metadata.name.localeCompare(right.metadata.name, 'en', { numeric: true });
 }

@@ -10,15 +10,13 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
-import { plannedAsData, planTable, troubles } from '../../cli/plan/planned-tasks.ts';
 import type { Client } from '../../client/client.ts';
-import type { Output } from '../../lib/terminal/output.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { unbound } from '../../scheduler/placed-task.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { ifReadable, type LiveCell, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
-import { exitCodePending } from './manifest-plan.ts';
+import type { WarningHandler } from '../warnings.ts';
 
 export interface LossOptions extends ProfileFlags {
   client: Client;
@@ -26,14 +24,27 @@ export interface LossOptions extends ProfileFlags {
   kind: 'drain' | 'lose';
   /** Names of nodes, and `label=value` for all nodes that have it. */
   targets: readonly string[];
-  json: boolean;
+  onWarning: WarningHandler;
 }
 
-/** Gives exit code 2 when a task would find no other place. Throws ApiError NotFound for a node that is not there. */
-export async function planLoss(options: LossOptions, output: Output): Promise<number> {
-  const { client, kind, targets, json } = options;
+export interface LossPlan {
+  /** The nodes that would be removed. */
+  nodes: string[];
+  /** The replacements of their tasks, with the scheduler's decision on each. */
+  tasks: PlannedTask[];
+  /** Tasks that no controller would recreate. */
+  unowned: string[];
+  /** One sentence for each disruption budget that would slow down or block the drain. */
+  held: string[];
+  /** One sentence for each service that would be unavailable for a while. */
+  gaps: string[];
+}
+
+/** Throws ApiError NotFound if a target matches no node. */
+export async function planLoss(options: LossOptions): Promise<LossPlan> {
+  const { client, kind, targets, onWarning } = options;
   const cell = await readLiveCell(client);
-  const profile = await profileOfScheduler(client, options, output);
+  const profile = await profileOfScheduler(client, options, onWarning);
   const gone = new Set(targets.flatMap((target) => nodesOf(cell.nodes, target)));
   const { lost, ours } = withoutNodes({ ...cell, profile }, gone);
   const unowned = lost.filter((task) => !isMadeAnew(task)).map(keyOf);
@@ -45,8 +56,7 @@ export async function planLoss(options: LossOptions, output: Output): Promise<nu
         )
       : [];
   const gaps = kind === 'drain' ? gapsOf(cell, gone, ours) : [];
-  output.out((json ? asJson : asText)({ gone, ours, unowned, held, gaps }));
-  return ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
+  return { nodes: [...gone], tasks: ours, unowned, held, gaps };
 }
 
 export interface DrainTroubles {
@@ -57,10 +67,14 @@ export interface DrainTroubles {
 }
 
 /** If the node was drained; none for those who may not read the cell. */
-export async function drainTroubles(client: Client, node: string, output: Output): Promise<DrainTroubles> {
-  const cell = await ifReadable(readLiveCell(client), output);
+export async function drainTroubles(
+  client: Client,
+  node: string,
+  onWarning: WarningHandler,
+): Promise<DrainTroubles> {
+  const cell = await ifReadable(readLiveCell(client), onWarning);
   if (!cell) return { homeless: [], gaps: [] };
-  const profile = await profileOfScheduler(client, {}, output);
+  const profile = await profileOfScheduler(client, {}, onWarning);
   const gone = new Set([node]);
   const { ours } = withoutNodes({ ...cell, profile }, gone);
   const homeless = ours.flatMap((one) =>
@@ -152,32 +166,4 @@ function heldBack({ jobs, podBudgets }: LiveCell, ending: readonly Task[]): stri
     const pace = allowed === 0 ? 'none may go now' : `${allowed} may go at a time`;
     return [`${name} has ${count} ${count === 1 ? 'task' : 'tasks'} there, and ${pace}`];
   });
-}
-
-interface Findings {
-  gone: ReadonlySet<string>;
-  ours: readonly PlannedTask[];
-  /** Tasks that no job makes again. */
-  unowned: readonly string[];
-  held: readonly string[];
-  gaps: readonly string[];
-}
-
-function asText({ gone, ours, unowned, held, gaps }: Findings): string {
-  const placed = ours.filter(({ node }) => node !== undefined).length;
-  const nodes = gone.size === 1 ? `node ${[...gone].join()}` : `${gone.size} nodes`;
-  const summary = [
-    `without ${nodes}: ${placed} of ${ours.length} tasks would go elsewhere`,
-    ...troubles(ours),
-  ];
-  const notes = [
-    ...held,
-    ...gaps,
-    ...unowned.map((key) => `task ${key} has no job: nobody would make it again`),
-  ];
-  return `${planTable(ours)}${summary.join(', ')}\n${notes.map((note) => `${note}\n`).join('')}`;
-}
-
-function asJson({ gone, ours, unowned, held, gaps }: Findings): string {
-  return `${JSON.stringify({ nodes: [...gone], tasks: plannedAsData(ours), unowned, held, gaps }, null, 4)}\n`;
 }

@@ -5,6 +5,7 @@
  * Of a cron job one run is planned, of a workflow the steps that wait for no other, of Kubernetes' workloads the jobs that
  * would keep them. A user who may not read the whole cluster gets the validation and the number of tasks, without placement.
  */
+
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
 import { names } from '../../api/kinds/names.ts';
@@ -33,12 +34,10 @@ import {
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
-import { plannedAsData, planTable, troubles } from '../../cli/plan/planned-tasks.ts';
 import type { Client } from '../../client/client.ts';
 import { jobNameAt } from '../../controllers/cron-job/decide.ts';
 import { jobNameOf } from '../../controllers/workflow/decide.ts';
-import { systemClock } from '../../lib/clock.ts';
-import type { Output } from '../../lib/terminal/output.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import type { Applied } from '../apply/apply-objects.ts';
@@ -50,6 +49,7 @@ import {
   readNamespaces,
   waitingTasks,
 } from '../live-cell.ts';
+import type { WarningHandler } from '../warnings.ts';
 import { DryRuns } from './dry-runs.ts';
 import { claimsToCome } from './planned-claims.ts';
 import {
@@ -61,13 +61,37 @@ import {
 } from './planned-jobs.ts';
 import { jobsOfWorkloads } from './workload-jobs.ts';
 
+export type { PlannedTask };
+
 export interface PlanOptions extends ProfileFlags {
   client: Client;
   wanted: readonly WantedObject[];
-  json: boolean;
+  clock: Clock;
+  onWarning: WarningHandler;
 }
 
-export const exitCodePending = 2;
+interface TaskCounts {
+  /** Existing tasks that stay as they are. */
+  kept: number;
+  /** Existing tasks that would be terminated. */
+  ended: number;
+}
+
+export interface PlacementPlan extends TaskCounts {
+  placementPlanned: true;
+  /** The new tasks, with the scheduler's decision on each. */
+  tasks: PlannedTask[];
+  /** New tasks that would wait in their queue. */
+  queued: number;
+}
+
+/** For a user who lacks permission to read the whole cluster. */
+export interface PlanWithoutPlacement extends TaskCounts {
+  placementPlanned: false;
+  tasks: Task[];
+}
+
+export type ManifestPlan = PlacementPlan | PlanWithoutPlacement;
 
 const Pod = resource<KubeObject>(names.Pod);
 
@@ -96,9 +120,8 @@ const workloadKinds: readonly Resource<KubeObject>[] = [
   BatchJob,
 ];
 
-/** Gives exit code 2 when a task of the manifest would stay pending, or wait in its queue. */
-export async function plan(options: PlanOptions, output: Output): Promise<number> {
-  const { client, wanted, json } = options;
+export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
+  const { client, clock, wanted, onWarning } = options;
   const whole = await readLiveCell(client).catch((error: unknown) => {
     if (hasReason(error, 'Forbidden')) return undefined;
     throw error;
@@ -112,7 +135,7 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
       manifest.add(await dryRuns.apply(one));
   const jobs = [
     ...manifest.of(Job),
-    ...(await jobsToCome(dryRuns, manifest, live)),
+    ...(await jobsToCome(dryRuns, manifest, { live, now: clock.now() })),
     ...(await jobsOfWorkloads(
       dryRuns,
       workloadKinds.flatMap((kind) => manifest.of(kind)),
@@ -121,7 +144,10 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
   ];
   if (!whole) {
     const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
-    return printWithoutPlacement([...manifest.singleTasks(), ...ofJobs], { json, output });
+    onWarning(
+      'placement, queue limits and PerNode jobs were not planned: that needs permission to list nodes and the tasks of all namespaces',
+    );
+    return withoutPlacement([...manifest.singleTasks(), ...ofJobs]);
   }
   const changes = [
     ...(await afterQueues(client, manifest.singleTasks())),
@@ -131,41 +157,28 @@ export async function plan(options: PlanOptions, output: Output): Promise<number
   const ended = new Set(changes.flatMap((change) => change.ended));
   const left = live.tasks.filter((task) => !ended.has(task));
   const schedulerName = created[0]?.spec.schedulerName;
-  const profile = await profileOfScheduler(client, { ...options, schedulerName }, output);
+  const profile = await profileOfScheduler(client, { ...options, schedulerName }, onWarning);
   const cell = withPlanned(live, manifest);
   const claims = await claimsToCome(dryRuns, jobs, { tasks: created, claims: cell.claims.claims });
   cell.claims.claims.push(...claims);
   const planned = planTasks({ ...cell, tasks: left, profile }, [...waitingTasks(left), ...created]);
   const isNew = new Set(created);
-  const ours = planned.filter(({ task }) => isNew.has(task));
-  const sumOf = (count: (change: TaskChange) => number): number =>
-    changes.reduce((sum, change) => sum + count(change), 0);
-  const others = {
-    kept: sumOf(({ kept }) => kept),
-    queued: sumOf(({ queued }) => queued),
+  return {
+    placementPlanned: true,
+    tasks: planned.filter(({ task }) => isNew.has(task)),
+    kept: changes.reduce((sum, { kept }) => sum + kept, 0),
+    queued: changes.reduce((sum, { queued }) => sum + queued, 0),
     ended: ended.size,
   };
-  output.out(json ? asJson(ours, others) : planText(ours, others));
-  return others.queued > 0 || ours.some(({ node }) => node === undefined) ? exitCodePending : 0;
 }
 
-function printWithoutPlacement(
-  changes: readonly TaskChange[],
-  { json, output }: { json: boolean; output: Output },
-): number {
-  output.err(
-    'warning: placement, queue limits and PerNode jobs were not planned: that needs permission to list nodes and the tasks of all namespaces\n',
-  );
-  const created = changes.flatMap((change) => change.created);
-  const kept = changes.reduce((sum, change) => sum + change.kept, 0);
-  const ended = changes.flatMap((change) => change.ended).length;
-  const tasks = created.map((task) => ({ task: keyOf(task) }));
-  output.out(
-    json
-      ? `${JSON.stringify({ placementPlanned: false, tasks, kept, ended }, null, 4)}\n`
-      : `the manifest is valid; tasks: ${created.length} would be created, ${kept} stay as they are, ${ended} would end\n`,
-  );
-  return 0;
+function withoutPlacement(changes: readonly TaskChange[]): PlanWithoutPlacement {
+  return {
+    placementPlanned: false,
+    tasks: changes.flatMap(({ created }) => created),
+    kept: changes.reduce((sum, { kept }) => sum + kept, 0),
+    ended: changes.flatMap(({ ended }) => ended).length,
+  };
 }
 
 function isKindOf({ kind, apiVersion }: KubeObject): (resource: Resource<KubeObject>) => boolean {
@@ -204,9 +217,12 @@ function withOwnUid(task: Task): Task {
 }
 
 /** Of those that are there already, nothing comes. */
-async function jobsToCome(dryRuns: DryRuns, manifest: Planned, live: LiveCell): Promise<Job[]> {
+async function jobsToCome(
+  dryRuns: DryRuns,
+  manifest: Planned,
+  { live, now }: { live: LiveCell; now: number },
+): Promise<Job[]> {
   const there = new Set(live.jobs.map(keyOf));
-  const now = systemClock.now();
   const runs = manifest.of(CronJob).map((cronJob) => {
     const { metadata, spec } = cronJobDraft(cronJob, now);
     return {
@@ -245,22 +261,4 @@ function withPlanned(live: LiveCell, manifest: Planned) {
     },
     priorityClasses: replaced(live.priorityClasses, manifest.of(PriorityClass)),
   };
-}
-
-type Others = Pick<TaskChange, 'kept' | 'queued'> & { ended: number };
-
-function planText(planned: readonly PlannedTask[], { kept, queued, ended }: Others): string {
-  const placed = planned.filter(({ node }) => node !== undefined).length;
-  const summary = [
-    planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
-    ...troubles(planned),
-    ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
-    ...(kept > 0 ? [`${kept} stay as they are`] : []),
-    ...(ended > 0 ? [`${ended} would end`] : []),
-  ];
-  return `${planTable(planned)}${summary.join(', ')}\n`;
-}
-
-function asJson(planned: readonly PlannedTask[], others: Others): string {
-  return `${JSON.stringify({ tasks: plannedAsData(planned), ...others }, null, 4)}\n`;
 }

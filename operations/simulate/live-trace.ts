@@ -13,8 +13,6 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
 import { readTextFile } from '../text-file.ts';
 import { chosenLoad, type LoadChoice } from './chosen-load.ts';
@@ -31,7 +29,10 @@ export interface LiveTraceOptions extends LoadChoice {
   fails?: boolean;
   /** So many seconds of the trace pass in one. */
   speed: number;
-  json: boolean;
+  /** Called before the first task is submitted. */
+  onStart: (run: { tasks: number; seconds: number; namespace: string }) => void;
+  /** Called before the cleanup, which can take long or fail. */
+  onSummary: (summary: LiveSummary) => void;
 }
 
 type Run = LiveTraceOptions & { namespace: string };
@@ -42,7 +43,7 @@ const writesAtOnce = 100;
 const patienceMs = 60_000;
 const lookMs = 250;
 
-export async function simLive(options: LiveTraceOptions, output: Output): Promise<number> {
+export async function runLiveTrace(options: LiveTraceOptions): Promise<LiveSummary> {
   const { client, nodesFile, speed } = options;
   const { tasks: trace } = await chosenLoad(options);
   const nodes = nodesFile === undefined ? [] : parseNodes(await readTextFile(nodesFile), nodesFile);
@@ -55,17 +56,17 @@ export async function simLive(options: LiveTraceOptions, output: Output): Promis
   const { name: namespace } = (await client.create(Namespace, { metadata: { generateName: 'sim-' } }))
     .metadata;
   const seconds = ((trace.at(-1)?.arrival ?? 0) - (trace[0]?.arrival ?? 0)) / speed;
-  output.err(`${trace.length} tasks come within ${Math.ceil(seconds)} s, in namespace ${namespace}\n`);
+  options.onStart({ tasks: trace.length, seconds, namespace });
   const added: string[] = [];
   try {
     await addNodes(nodes, { ...options, namespace }, added);
     const summary = await measured(trace, { ...options, namespace });
-    output.out(options.json ? `${JSON.stringify(summary, null, 4)}\n` : textOf(summary));
+    options.onSummary(summary);
+    return summary;
   } finally {
     await client.delete(Namespace, { name: namespace });
     for (const name of added) await client.delete(Node, { name }).catch(undefinedIfNotFound);
   }
-  return 0;
 }
 
 async function refuseRealNodes(client: Client): Promise<void> {
@@ -171,14 +172,4 @@ function draftOf({ task, duration }: SimTask, name: string, { namespace, speed }
   const priorityClassName = priority === undefined ? undefined : bandOf(priority);
   const spec = { containers, restartPolicy: 'Never', priorityClassName, nodeSelector, affinity, tolerations };
   return { metadata: { namespace, name }, spec } as Draft<Task>;
-}
-
-function textOf({ tasks, placed, endedEarly, waitingSeconds, nodes, machineHours }: LiveSummary): string {
-  const { p50, p95, max } = waitingSeconds;
-  return formatTable([
-    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never, ${endedEarly} ended before their time`],
-    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, by the clock of the cluster`],
-    ['nodes', `${nodes.most} at most; ${nodes.came} came, ${nodes.went} went`],
-    ['machine hours', `${machineHours.toFixed(1)}, in the time of the trace`],
-  ]);
 }

@@ -2,8 +2,6 @@
 import type { Node } from '../../api/kinds/resources.ts';
 import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
 import { poolsOf, usualPool } from '../../scheduler/sim/elastic/machine-kinds.ts';
@@ -30,12 +28,15 @@ export interface PolicyOptions extends ProfileFlags, LoadChoice {
   nodesFile?: string;
   /** With a trace or a load: some machines never arrive, and others die. */
   fails?: boolean;
-  json: boolean;
+  /** Called as each study finishes, because all of them together can take long. */
+  onStudy?: (study: LoadStudy, index: number) => void;
 }
+
+export type { LoadStudy, PolicyRow };
 
 const arrivalSeconds = 90;
 
-export async function simPolicies(options: PolicyOptions, output: Output): Promise<number> {
+export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy[]> {
   const { nodesFile, traceFile, load, seed, hours, fails = false } = options;
   const { profile } = await chooseProfile(options);
   const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
@@ -48,11 +49,10 @@ export async function simPolicies(options: PolicyOptions, output: Output): Promi
   for (const one of chosen ? [{ ...chosen, fails }] : allMadeUp(options)) {
     const named = one.fails ? { load: `${one.name}, and machines fail`, ...failures } : { load: one.name };
     const study = studyPolicies(batched(one.tasks), { ...shared, ...named, ...endOf(one.tasks, hours) });
+    options.onStudy?.(study, studies.length);
     studies.push(study);
-    if (!options.json) output.out(`${studies.length > 1 ? '\n' : ''}${textOf(study)}`);
   }
-  if (options.json) output.out(`${JSON.stringify(studies, null, 4)}\n`);
-  return 0;
+  return studies;
 }
 
 /** A trace without times, whose tasks all come at once, goes on for the hours that are asked for. */
@@ -94,51 +94,4 @@ function usualMachine(trace: readonly SimTask[] = []): Node {
     spec: {},
     status: { allocatable, conditions: [{ type: 'Ready', status: 'True' }] },
   };
-}
-
-const heads = [
-  'POLICY',
-  'MACHINE HOURS',
-  'ABOVE',
-  'P50',
-  'P95',
-  'FETCHED',
-  'MOVED',
-  'ENDED',
-  'CPU HOURS LOST',
-];
-
-function textOf({
-  load,
-  tasks,
-  leftOut,
-  leastMachineHours: least,
-  knownEndsMachineHours: known,
-  rows,
-}: LoadStudy): string {
-  const rest = ['', '', '', '', '', ''];
-  const foreseen =
-    known === undefined
-      ? []
-      : [['who knows all ends, and moves nothing', known.toFixed(1), percent(known / least - 1), ...rest]];
-  const bound = ['no less is possible', least.toFixed(1), '', ...rest];
-  const others = leftOut === 0 ? '' : `, without ${leftOut} that fit on none of the machines`;
-  return `${load}: ${tasks} tasks${others}\n${formatTable([heads, ...rows.map(cellsOf), ...foreseen, bound])}`;
-}
-
-const percent = (part: number): string => `${(100 * part).toFixed(1)} %`;
-
-function cellsOf(row: PolicyRow): string[] {
-  const { policy, machineHours, above, waitingSeconds, fetched, moved, ended, lostCpuHours } = row;
-  return [
-    policy,
-    machineHours.toFixed(1),
-    percent(above),
-    `${Math.round(waitingSeconds.p50)} s`,
-    `${Math.round(waitingSeconds.p95)} s`,
-    `${fetched}`,
-    `${moved}`,
-    `${ended}`,
-    lostCpuHours.toFixed(1),
-  ];
 }

@@ -4,8 +4,6 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import {
   chooseProfile,
   type ProfileFlags,
@@ -17,14 +15,12 @@ import { nodeOrderOf } from '../../scheduler/scheduler.ts';
 
 export interface ReplayOptions extends ProfileFlags {
   file: string;
-  json: boolean;
 }
 
-const shownDifferences = 20;
+export type { Replay };
 
-/** Gives exit code 1 when a task went elsewhere than was recorded. */
-export async function replayRecording(options: ReplayOptions, output: Output): Promise<number> {
-  const { file, json } = options;
+export async function replayRecording(options: ReplayOptions): Promise<Replay> {
+  const { file } = options;
   const stream = createReadStream(file);
   await once(stream, 'open').catch((error: unknown) => {
     throw new ApiError('BadRequest', messageOf(error));
@@ -33,12 +29,7 @@ export async function replayRecording(options: ReplayOptions, output: Output): P
   const { name, settings, lends } = headerOf((await lines.next()).value, file);
   const { profile } =
     options.profile === undefined ? await profileOf(settings) : await chooseProfile(options);
-  const result = await replay(
-    { [Symbol.asyncIterator]: () => lines },
-    { name, order: nodeOrderOf(name), profile, lends },
-  );
-  output.out(json ? `${JSON.stringify(result, null, 4)}\n` : textOf(result));
-  return result.differences.length === 0 ? 0 : 1;
+  return replay({ [Symbol.asyncIterator]: () => lines }, { name, order: nodeOrderOf(name), profile, lends });
 }
 
 interface Header {
@@ -56,13 +47,4 @@ function headerOf(line: string | undefined, file: string): Header {
     // Told below.
   }
   throw new ApiError('BadRequest', `${file} is no recording of a scheduler`);
-}
-
-function textOf({ placed, differences, decisionHash }: Replay): string {
-  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as recorded' : `${differences.length} elsewhere than recorded`} (decision hash ${decisionHash})\n`;
-  if (differences.length === 0) return summary;
-  const rows = differences
-    .slice(0, shownDifferences)
-    .map(({ task, recorded, now }) => [task, recorded ?? '<none>', now ?? '<none>']);
-  return `${formatTable([['TASK', 'RECORDED', 'NOW'], ...rows])}\n${summary}`;
 }

@@ -1,41 +1,28 @@
-/** `gantry why` of a job that its queue does not let in, or not wholly: reads what the queue controller reads, and prints. */
-import { Job } from '../../api/kinds/resources.ts';
+/** Explains why a queue has not admitted all tasks of a job, by running the queue controller's code on the current state. */
+import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Client, ObjectKey } from '../../client/client.ts';
-import { whyWaiting } from '../../controllers/queue/why-waiting.ts';
-import type { Output } from '../../lib/terminal/output.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
+import type { Client } from '../../client/client.ts';
+import { type WhyWaiting, whyWaiting } from '../../controllers/queue/why-waiting.ts';
 import { ifReadable } from '../live-cell.ts';
+import type { WarningHandler } from '../warnings.ts';
 import { readQueueView } from './queue-view.ts';
 
-export interface QueueWhyOptions {
-  client: Client;
-  job: ObjectKey;
-  json: boolean;
-  /** The message of the job's ReplicaFailure condition, for the JSON output. */
-  replicaFailure?: string;
+export interface QueueExplanation {
+  type: 'QueuedJob';
+  /** `namespace/name` */
+  job: string;
+  message: string;
+  /** Changes that would admit more tasks. Absent if the user lacks permission to read the state of the queues. */
+  ideas?: WhyWaiting['ideas'];
 }
 
-export async function whyQueued(
-  { client, job: key, json, replicaFailure }: QueueWhyOptions,
-  output: Output,
-): Promise<number> {
-  const job = await client.get(Job, key);
-  const view = await ifReadable(readQueueView(client), output);
-  const said = conditionOf(job.status.conditions, 'Admitted')?.message ?? '';
-  const { message, ideas } = view ? whyWaiting(view, job) : { message: said, ideas: [] };
-  if (json) {
-    output.out(`${JSON.stringify({ job: keyOf(job), message, replicaFailure, ideas }, undefined, 4)}\n`);
-    return 0;
-  }
-  output.out(`job ${keyOf(job)} waits: ${message}\n`);
-  if (!view) return 0;
-  if (ideas.length === 0) output.out('\nNo single change that was tried would let in more.\n');
-  else {
-    const rows = ideas.map(({ text, tasks: count }) => [`  ${text}`, `${count} tasks`]);
-    output.out("\nIt would have more (each tried with the queue controller's own code)\n");
-    output.out(formatTable(rows));
-  }
-  return 0;
+export async function explainQueuedJob(
+  client: Client,
+  job: Job,
+  onWarning: WarningHandler,
+): Promise<QueueExplanation> {
+  const view = await ifReadable(readQueueView(client), onWarning);
+  const message = conditionOf(job.status.conditions, 'Admitted')?.message ?? '';
+  return { type: 'QueuedJob', job: keyOf(job), ...(view ? whyWaiting(view, job) : { message }) };
 }

@@ -115,6 +115,7 @@ async function loadEverything(): Promise<void> {
   await Promise.all([
     ...commandTable.map((row) => row.load()),
     import('../../cluster/commands.ts'),
+    import('../../operations/plan/loss-plan.ts'),
     import('../../cli/commands/get-watch.ts'),
     import('../../operations/objects/object-wait.ts'),
     import('../../operations/apply/manifest.ts'),

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { PodDisruptionBudget, Task } from '../../../api/kinds/resources.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
+import { printLossPlan } from '../../../cli/plan/plan.ts';
 import { planLoss } from '../../../operations/plan/loss-plan.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
@@ -24,15 +26,9 @@ it('a port that was allotted to a task is not what it needs elsewhere', async ()
   await cell.createTask('free', words);
   await cell.cluster.until(() => cell.nodeOfTask('free'));
   const node = await cell.nodeOfTask('free');
-  const output = { out: () => {}, err: () => {}, isTerminal: false, colours: false };
   const drained = node === 'n1' ? 'n1' : 'n2';
-  let said = '';
-  await planLoss(
-    { client, kind: 'drain', targets: [drained], json: true },
-    { ...output, out: (text) => void (said += text) },
-  );
-  const { tasks } = JSON.parse(said) as { tasks: { task: string; node: string | null }[] };
-  expect(tasks.find(({ task }) => task === 'default/free')?.node).toBe(drained === 'n1' ? 'n2' : 'n1');
+  const { tasks } = await planLoss({ client, kind: 'drain', targets: [drained], onWarning: () => {} });
+  expect(tasks.find(({ task }) => keyOf(task) === 'default/free')?.node).toBe(drained === 'n1' ? 'n2' : 'n1');
 });
 
 it('a planned drain names the PodDisruptionBudgets that would hold it up', async () => {
@@ -55,7 +51,7 @@ it('a planned drain names the PodDisruptionBudgets that would hold it up', async
       isTerminal: false,
       colours: false,
     };
-    expect(await planLoss({ client, kind, targets: ['n1'], json: false }, output)).toBe(2);
+    expect(await printLossPlan({ client, kind, targets: ['n1'], json: false }, output)).toBe(2);
     return said;
   };
   expect(await planned('drain')).toContain('poddisruptionbudget/db has 2 tasks there, and none may go now');

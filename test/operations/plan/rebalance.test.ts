@@ -1,11 +1,12 @@
 /** `gantry rebalance` with the production scheduler, job controller and API server; nodes do at once what they are told. */
+
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import { rebalanceAndReport } from '../../../cli/plan/rebalance.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { rebalance } from '../../../operations/plan/rebalance.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
@@ -84,7 +85,7 @@ async function run(broken = ''): Promise<{ code: number; out: string; err: strin
     timeoutMs: 900_000,
   };
   let code: number | undefined;
-  void rebalance({ client, clock, signal, ...limits }, output).then((result) => (code = result));
+  void rebalanceAndReport({ client, clock, signal, ...limits }, output).then((result) => (code = result));
   let fewest = Number.POSITIVE_INFINITY;
   await cell.cluster.until(async () => {
     fewest = Math.min(fewest, ready(await runNodes(broken)));

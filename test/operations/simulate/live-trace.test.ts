@@ -11,7 +11,7 @@ import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
-import { type LiveTraceOptions, simLive } from '../../../operations/simulate/live-trace.ts';
+import { type LiveTraceOptions, runLiveTrace } from '../../../operations/simulate/live-trace.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
 import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
 
@@ -46,14 +46,19 @@ async function replay(
 ): Promise<LiveSummary> {
   const { client, clock } = cell.cluster;
   const trace = lines && { traceFile: fileWith('trace.csv', `arrival,cpu,memory,duration,count\n${lines}`) };
-  let text = '';
-  const output = { out: (part: string) => (text += part), err: () => {}, isTerminal: false, colours: false };
   const { signal } = new AbortController();
-  await simLive(
-    { client, clock, signal, ...trace, cores: 4, seed: 1, speed: 60, json: true, ...options },
-    output,
-  );
-  return JSON.parse(text);
+  const callbacks = { onStart: () => {}, onSummary: () => {} };
+  return runLiveTrace({
+    client,
+    clock,
+    signal,
+    ...trace,
+    cores: 4,
+    seed: 1,
+    speed: 60,
+    ...callbacks,
+    ...options,
+  });
 }
 
 async function expectNothingLeft(): Promise<void> {

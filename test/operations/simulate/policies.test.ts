@@ -1,9 +1,10 @@
 /** `gantry sim --policies`, on files that the user names and on made-up load. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { simPolicies } from '../../../operations/simulate/policies.ts';
+import { simPolicies } from '../../../cli/simulate/sim.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'gantry-policies-'));
 afterAll(() => rmSync(directory, { recursive: true }));

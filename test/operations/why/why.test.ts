@@ -1,11 +1,11 @@
 /** What `gantry why` says to those who may read their namespace, and not the whole cluster. */
+
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Job, RoleBinding, Task } from '../../../api/kinds/resources.ts';
+import { explanationText } from '../../../cli/why/explanation-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import type { Output } from '../../../lib/terminal/output.ts';
-import { whyQueued } from '../../../operations/why/queue-why.ts';
-import { why } from '../../../operations/why/task-why.ts';
+import { explain } from '../../../operations/why/explain.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';
@@ -22,11 +22,13 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.stop());
 
-async function told(ask: (output: Output) => Promise<number>): Promise<string> {
-  let text = '';
-  const output = { out: (part: string) => (text += part), err: () => {}, isTerminal: false, colours: false };
-  expect(await ask(output)).toBe(0);
-  return text;
+async function told(kind: string, name: string): Promise<string> {
+  const { clock } = cluster;
+  const warnings: string[] = [];
+  const onWarning = (message: string) => warnings.push(message);
+  const explanation = await explain({ kind, name, text: name }, { client, clock, namespace, onWarning });
+  expect(warnings).toHaveLength(1);
+  return explanationText(explanation, clock.now());
 }
 
 const spec = { containers: [{ name: 'main', command: ['true'] }] };
@@ -35,9 +37,7 @@ test('of a task, they are told what its scheduler has said', async () => {
   const task = await cluster.client.create(Task, { metadata: { namespace, name: 'web' }, spec });
   const pending = { message: '0/3 nodes are available', reason: 'Unschedulable', since: lastTransitionTime };
   await cluster.client.updateStatus(Task, { ...task, status: { ...task.status, pending } });
-  expect(await told((output) => why({ client, json: false, task: task.metadata }, output))).toBe(
-    'task default/web is Pending: 0/3 nodes are available\n',
-  );
+  expect(await told(Task.kind, 'web')).toBe('task default/web is Pending: 0/3 nodes are available\n');
 });
 
 test('of a job in a queue, they are told what the queue has said', async () => {
@@ -49,7 +49,5 @@ test('of a job in a queue, they are told what the queue has said', async () => {
   const conditions = [{ type: 'Admitted', status: 'False', reason: 'Full', message, lastTransitionTime }];
   const body = { status: { conditions } };
   await cluster.client.patch(Job, job.metadata, { type: 'merge', body }, { subresource: 'status' });
-  expect(await told((output) => whyQueued({ client, json: false, job: job.metadata }, output))).toBe(
-    `job default/training waits: ${message}\n`,
-  );
+  expect(await told(Job.kind, 'training')).toBe(`job default/training waits: ${message}\n`);
 });

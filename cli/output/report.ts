@@ -1,0 +1,19 @@
+/** Prints the warnings and the JSON result of an operation. */
+import type { Output } from '../../lib/terminal/output.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import type { WarningHandler } from '../../operations/warnings.ts';
+
+export function printWarnings(io: Pick<Output, 'err'>): WarningHandler {
+  return (message) => io.err(`warning: ${message}\n`);
+}
+
+export function jsonText(value: unknown): string {
+  return `${JSON.stringify(value, undefined, 4)}\n`;
+}
+
+/** For commands whose `--output` is `json` or absent. Throws UsageError for any other value. */
+export function wantsJson(output: string | undefined): boolean {
+  if (output !== undefined && output !== 'json')
+    throw new UsageError(`unknown output ${JSON.stringify(output)}: want json`);
+  return output === 'json';
+}

@@ -1,0 +1,22 @@
+/** The output of `gantry plan drain` and `gantry plan lose`. */
+import type { LossPlan } from '../../operations/plan/loss-plan.ts';
+import { plannedAsData, planTable, troubles } from './planned-tasks.ts';
+
+export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): string {
+  const placed = tasks.filter(({ node }) => node !== undefined).length;
+  const removed = nodes.length === 1 ? `node ${nodes[0]}` : `${nodes.length} nodes`;
+  const summary = [
+    `without ${removed}: ${placed} of ${tasks.length} tasks would go elsewhere`,
+    ...troubles(tasks),
+  ];
+  const notes = [
+    ...held,
+    ...gaps,
+    ...unowned.map((key) => `task ${key} has no job: nobody would make it again`),
+  ];
+  return `${planTable(tasks)}${summary.join(', ')}\n${notes.map((note) => `${note}\n`).join('')}`;
+}
+
+export function lossPlanData(plan: LossPlan): object {
+  return { ...plan, tasks: plannedAsData(plan.tasks) };
+}

@@ -1,0 +1,28 @@
+/** The output of `gantry plan -f`. */
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { ManifestPlan, PlacementPlan } from '../../operations/plan/manifest-plan.ts';
+import { plannedAsData, planTable, troubles } from './planned-tasks.ts';
+
+export function manifestPlanText(plan: ManifestPlan): string {
+  if (plan.placementPlanned) return placementText(plan);
+  const { tasks, kept, ended } = plan;
+  return `the manifest is valid; tasks: ${tasks.length} would be created, ${kept} stay as they are, ${ended} would end\n`;
+}
+
+export function manifestPlanData(plan: ManifestPlan): object {
+  const { kept, ended } = plan;
+  if (plan.placementPlanned) return { tasks: plannedAsData(plan.tasks), kept, queued: plan.queued, ended };
+  return { placementPlanned: false, tasks: plan.tasks.map((task) => ({ task: keyOf(task) })), kept, ended };
+}
+
+function placementText({ tasks: planned, kept, queued, ended }: PlacementPlan): string {
+  const placed = planned.filter(({ node }) => node !== undefined).length;
+  const summary = [
+    planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
+    ...troubles(planned),
+    ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
+    ...(kept > 0 ? [`${kept} stay as they are`] : []),
+    ...(ended > 0 ? [`${ended} would end`] : []),
+  ];
+  return `${planTable(planned)}${summary.join(', ')}\n`;
+}

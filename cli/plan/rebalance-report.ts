@@ -1,0 +1,56 @@
+/** The output of `gantry rebalance` and `gantry plan rebalance`. */
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type {
+  HeldBack,
+  MoveOutcome,
+  RebalancePlan,
+  RebalanceRequest,
+  RebalanceResult,
+} from '../../operations/plan/rebalance.ts';
+
+type Goals = Pick<RebalanceRequest, 'objectives' | 'atMost'>;
+
+const namedAtMost = 10;
+
+export function rebalancePlanText({ moves, held }: RebalancePlan, goals: Goals): string {
+  const rows = moves.map(({ task, from, to, gain, standIn }) => [
+    keyOf(task),
+    from,
+    to,
+    standIn ? 'stand-in first' : 'with a gap',
+    gain,
+  ]);
+  const table = rows.length === 0 ? '' : `${formatTable([['TASK', 'FROM', 'TO', 'HOW', 'GAIN'], ...rows])}\n`;
+  return `${table}${summary(moves.length, goals, held.length > 0)}\n${heldText(held)}`;
+}
+
+export function rebalancePlanData({ moves, held }: RebalancePlan): object {
+  return { moves: moves.map(({ task, ...move }) => ({ task: keyOf(task), ...move })), held };
+}
+
+export function moveText(outcome: MoveOutcome): string {
+  const { task, from, gain } = outcome.move;
+  if (!outcome.moved) return `${keyOf(task)} stays on ${from}: ${outcome.problem}\n`;
+  const seconds = Math.round(outcome.durationMs / 1000);
+  return `${keyOf(task)} moved from ${from} to ${outcome.node} in ${seconds} s: ${gain}\n`;
+}
+
+export function rebalanceResultText({ moved, failed, held }: RebalanceResult, goals: Goals): string {
+  return `${summary(moved, goals, held.length + failed > 0)}\n${heldText(held)}`;
+}
+
+/** `someStay`: there are moves that would gain something and are not among these. */
+function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
+  const aims = objectives.join(', ');
+  if (count === 0 && !someStay) return `no move would gain anything (${aims})`;
+  const more = count >= atMost ? '; more may follow' : '';
+  return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
+}
+
+function heldText(held: readonly HeldBack[]): string {
+  const lines = held
+    .slice(0, namedAtMost)
+    .map(({ job, why, gain }) => `job ${job} moves only with --allow-gaps, as ${why}; to gain: ${gain}\n`);
+  return `${lines.join('')}${held.length > namedAtMost ? `so do ${held.length - namedAtMost} more jobs\n` : ''}`;
+}

@@ -1,0 +1,109 @@
+/** The text of `gantry sim` in each of its modes. */
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { LiveSummary } from '../../operations/simulate/live-meter.ts';
+import type { LoadStudy, PolicyRow } from '../../operations/simulate/policies.ts';
+import type { Replay } from '../../operations/simulate/replay.ts';
+import type { SimSummary } from '../../operations/simulate/simulate.ts';
+
+export function summaryText(summary: SimSummary): string {
+  const { nodes, tasks, placed, neverPlaced, preemptions } = summary;
+  const { utilisation, fragmentation, waitingSeconds, compaction } = summary;
+  const used = Object.entries(utilisation).map(([resource, { mean, peak }]) => [
+    `used ${resource}`,
+    `${percent(mean)} in the mean, ${percent(peak)} at most`,
+  ]);
+  const { p50, p99, max } = waitingSeconds;
+  const rows = [
+    ['nodes', `${nodes}`],
+    ['tasks', `${tasks}: ${placed} placed, ${neverPlaced} never`],
+    ['preemptions', `${preemptions.count}, ${preemptions.lostCpuHours.toFixed(1)} cpu hours of work lost`],
+    ...used,
+    [
+      'fragmentation',
+      `${percent(fragmentation.mean)} of free cpu in the mean, ${percent(fragmentation.last)} at the end`,
+    ],
+    ['waiting', `p50 ${p50} s, p99 ${p99} s, longest ${max} s`],
+    ...(compaction
+      ? [['compaction', `${compaction.needed} of ${nodes} nodes would do for the tasks at the peak`]]
+      : []),
+    ['decision hash', summary.decisionHash],
+  ];
+  return formatTable(rows);
+}
+
+function percent(share: number): string {
+  return `${(100 * share).toFixed(1)} %`;
+}
+
+const shownDifferences = 20;
+
+export function replayText({ placed, differences, decisionHash }: Replay): string {
+  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as recorded' : `${differences.length} elsewhere than recorded`} (decision hash ${decisionHash})\n`;
+  if (differences.length === 0) return summary;
+  const rows = differences
+    .slice(0, shownDifferences)
+    .map(({ task, recorded, now }) => [task, recorded ?? '<none>', now ?? '<none>']);
+  return `${formatTable([['TASK', 'RECORDED', 'NOW'], ...rows])}\n${summary}`;
+}
+
+export function liveSummaryText({
+  tasks,
+  placed,
+  endedEarly,
+  waitingSeconds,
+  nodes,
+  machineHours,
+}: LiveSummary): string {
+  const { p50, p95, max } = waitingSeconds;
+  return formatTable([
+    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never, ${endedEarly} ended before their time`],
+    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, by the clock of the cluster`],
+    ['nodes', `${nodes.most} at most; ${nodes.came} came, ${nodes.went} went`],
+    ['machine hours', `${machineHours.toFixed(1)}, in the time of the trace`],
+  ]);
+}
+
+const studyColumns = [
+  'POLICY',
+  'MACHINE HOURS',
+  'ABOVE',
+  'P50',
+  'P95',
+  'FETCHED',
+  'MOVED',
+  'ENDED',
+  'CPU HOURS LOST',
+];
+
+export function studyText({
+  load,
+  tasks,
+  leftOut,
+  leastMachineHours: least,
+  knownEndsMachineHours: known,
+  rows,
+}: LoadStudy): string {
+  const rest = ['', '', '', '', '', ''];
+  const foreseen =
+    known === undefined
+      ? []
+      : [['who knows all ends, and moves nothing', known.toFixed(1), percent(known / least - 1), ...rest]];
+  const bound = ['no less is possible', least.toFixed(1), '', ...rest];
+  const others = leftOut === 0 ? '' : `, without ${leftOut} that fit on none of the machines`;
+  return `${load}: ${tasks} tasks${others}\n${formatTable([studyColumns, ...rows.map(cellsOf), ...foreseen, bound])}`;
+}
+
+function cellsOf(row: PolicyRow): string[] {
+  const { policy, machineHours, above, waitingSeconds, fetched, moved, ended, lostCpuHours } = row;
+  return [
+    policy,
+    machineHours.toFixed(1),
+    percent(above),
+    `${Math.round(waitingSeconds.p50)} s`,
+    `${Math.round(waitingSeconds.p95)} s`,
+    `${fetched}`,
+    `${moved}`,
+    `${ended}`,
+    lostCpuHours.toFixed(1),
+  ];
+}

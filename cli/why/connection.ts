@@ -1,0 +1,58 @@
+/** `gantry why connection CLIENT SERVER [PORT]`: whether network policies allow a connection, and which rule decides. */
+import type { Party, SideVerdict } from '../../api/kinds/networking/policies/connection.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import { type ConnectionExplanation, explainConnection } from '../../operations/why/connection-why.ts';
+import { jsonText } from '../output/report.ts';
+import type { Session } from '../session.ts';
+
+const usage = 'gantry why connection CLIENT SERVER [PORT], as in: gantry why connection web db 5432';
+
+/** Returns the text to print. */
+export async function whyConnection(
+  [client = '', server = '', port, ...more]: readonly string[],
+  { session, json }: { session: Session; json: boolean },
+): Promise<string> {
+  if (server === '' || more.length > 0) throw new UsageError(`say between whom: ${usage}`);
+  const { from, to, ports } = await explainConnection({ from: client, to: server, port }, session);
+  if (ports.length === 0) throw new UsageError(`${server} declares no ports: say which: ${usage}`);
+  if (json) return jsonText({ from: nameOf(from), to: nameOf(to), ports });
+  return ports.map((verdict) => verdictText(verdict, from, to)).join('');
+}
+
+function nameOf({ task, address }: Party): string {
+  return task ? `${task.metadata.namespace}/${task.metadata.name}` : address;
+}
+
+function verdictText(
+  { allowed, sides, protocol, port }: ConnectionExplanation['ports'][number],
+  from: Party,
+  to: Party,
+): string {
+  const head = `${nameOf(from)} to ${nameOf(to)}, port ${port}/${protocol}: ${allowed ? 'allowed' : 'refused'}`;
+  return [
+    head,
+    ...sides.map((side) => `  ${side.direction.toLowerCase().padEnd(8)} ${reasonOf(side, from, to)}`),
+    '',
+  ].join('\n');
+}
+
+function reasonOf(side: SideVerdict, from: Party, to: Party): string {
+  const [own, other] = side.direction === 'Egress' ? [from, to] : [to, from];
+  const name = own.task?.metadata.name ?? own.address;
+  if (!side.allowed)
+    return `refused: ${name} is selected by ${side.policies.join(', ')}, and no rule there names ${nameOf(other)} with this port`;
+  switch (side.why) {
+    case 'Rule':
+      return `allowed by ${side.by.policy}, ${side.by.rule}`;
+    case 'NotSelected':
+      return `allowed: no policy selects ${name}`;
+    case 'SharedNetwork':
+      return `allowed: ${name} shares the network of its node, where policies do not hold`;
+    case 'OwnNode':
+      return `allowed: a task and its own node always reach each other`;
+    case 'Itself':
+      return 'allowed: a task always reaches itself';
+    case 'Outside':
+      return `not up to the cluster: ${name} is outside`;
+  }
+}

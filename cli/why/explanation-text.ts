@@ -1,0 +1,69 @@
+/** The text of `gantry why`. */
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { Explanation, Note } from '../../operations/why/explain.ts';
+import type { PoolExplanation } from '../../operations/why/pool-why.ts';
+import type { QueueExplanation } from '../../operations/why/queue-why.ts';
+import type { ReservationExplanation } from '../../operations/why/reservation-why.ts';
+import { machineRows } from '../describe/node-pool.ts';
+import { boundTaskText, pendingTaskText } from './task-text.ts';
+
+export function explanationText(explanation: Explanation | Note, nowMs: number): string {
+  switch (explanation.type) {
+    case 'Autoscaler':
+      return `${explanation.message.join('\n  ')}\n`;
+    case 'ReplicaFailure':
+      return `job ${explanation.job} ${explanation.message}\n`;
+    case 'JobScale':
+      return `job ${explanation.job} has ${explanation.message.join('\n  ')}\n`;
+    case 'TaskSize':
+      return `size of job ${explanation.job}: ${explanation.message}\n`;
+    case 'NodePool':
+      return poolText(explanation, nowMs);
+    case 'Reservation':
+      return reservationText(explanation);
+    case 'QueuedJob':
+      return queuedJobText(explanation);
+    case 'TaskStatus':
+      return `task ${keyOf(explanation.task)} ${explanation.message}\n`;
+    case 'BoundTask':
+      return boundTaskText(explanation);
+    case 'PendingTask':
+      return pendingTaskText(explanation);
+  }
+}
+
+/** A note is a paragraph of its own, except that the scale of a job leads directly to its pending task. */
+export function noteText(note: Note, nowMs: number): string {
+  return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;
+}
+
+function poolText(
+  { pool, nodes, wanted, reason, obstacles, machines }: PoolExplanation,
+  nowMs: number,
+): string {
+  const count = nodes === wanted ? `${nodes}, as many as` : `${nodes} of the ${wanted} that`;
+  return [
+    `node pool ${pool} has ${count} it is to have\n`,
+    reason ? `last change: ${reason}\n` : '',
+    ...obstacles.map((obstacle) => `${obstacle.reason}: ${obstacle.message}\n`),
+    machines.length > 0 ? `\n${formatTable(machineRows(machines, nowMs))}` : '',
+  ].join('');
+}
+
+function reservationText(explanation: ReservationExplanation): string {
+  const { reservation, reason, message, placed, units, tasks, earliest } = explanation;
+  return [
+    `reservation ${reservation} is ${reason}${message ? `: ${message}` : ''}\n`,
+    `  units with room: ${placed} of ${units}; tasks in them: ${tasks}\n`,
+    earliest === undefined ? '' : `  all would have room at ${earliest}\n`,
+  ].join('');
+}
+
+function queuedJobText({ job, message, ideas }: QueueExplanation): string {
+  const head = `job ${job} waits: ${message}\n`;
+  if (!ideas) return head;
+  if (ideas.length === 0) return `${head}\nNo single change that was tried would let in more.\n`;
+  const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} tasks`]);
+  return `${head}\nIt would have more (each tried with the queue controller's own code)\n${formatTable(rows)}`;
+}

@@ -1,0 +1,127 @@
+/** Explains the state of an object: chooses the explanation that applies to it. Used by `gantry why` and the dashboard. */
+import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
+import { scaleLines } from '../jobs/scale-reason.ts';
+import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
+import { explainPool, type PoolExplanation } from './pool-why.ts';
+import { explainQueuedJob, type QueueExplanation } from './queue-why.ts';
+import { explainReservation, type ReservationExplanation } from './reservation-why.ts';
+import { type ExplainOptions, explainTask, type TaskExplanation } from './task-why.ts';
+
+interface AutoscalerExplanation {
+  type: 'Autoscaler';
+  autoscaler: string;
+  message: string[];
+}
+
+/** The job controller cannot create or update the job's tasks. */
+interface ReplicaFailureExplanation {
+  type: 'ReplicaFailure';
+  job: string;
+  message: string;
+}
+
+/** Why a job with `spec.scale` has its number of tasks. */
+interface JobScaleExplanation {
+  type: 'JobScale';
+  job: string;
+  message: string[];
+}
+
+/** What vertical autoscaling reports about the job's requests. */
+interface TaskSizeExplanation {
+  type: 'TaskSize';
+  job: string;
+  message: string;
+}
+
+/** A finding about a workload that does not fully explain its state. */
+export type Note =
+  | AutoscalerExplanation
+  | ReplicaFailureExplanation
+  | JobScaleExplanation
+  | TaskSizeExplanation;
+
+export type Explanation = (
+  | AutoscalerExplanation
+  | ReplicaFailureExplanation
+  | JobScaleExplanation
+  | PoolExplanation
+  | ReservationExplanation
+  | QueueExplanation
+  | TaskExplanation
+) & {
+  /** The message of the job's ReplicaFailure condition. */
+  replicaFailure?: string | undefined;
+};
+
+export interface ExplainRequest extends ExplainOptions {
+  namespace: string;
+  /** Receives notes as they are found, so they are available even if the workload turns out to have no task. */
+  onNote?: ((note: Note) => void) | undefined;
+}
+
+/** Among the tasks of a workload, the one in the earliest of these phases is explained. */
+const phases = ['Pending', 'Unknown', 'Failed', 'Running', 'Succeeded'] as const;
+
+/** Throws ApiError NotFound if the object does not exist or has no task, and UsageError for kinds without tasks. */
+export async function explain(object: ObjectReference, request: ExplainRequest): Promise<Explanation> {
+  const { client, clock, namespace, onNote } = request;
+  const { group = '', kind, name } = object;
+  if (kind === NodePool.kind) return explainPool(await client.get(NodePool, { name }));
+  if (kind === Reservation.kind)
+    return explainReservation(await client.get(Reservation, { namespace, name }));
+  if (kind === HorizontalPodAutoscaler.kind)
+    return explainAutoscaler(await client.get(HorizontalPodAutoscaler, { namespace, name }), clock.now());
+  if (onNote && kind !== undefined && !isTaskKind(kind))
+    for (const autoscaler of await autoscalersOf(client, { group, kind, namespace, name }))
+      onNote(explainAutoscaler(autoscaler, clock.now()));
+  const job = kind === Job.kind ? await findJob(name, request) : undefined;
+  const explanation =
+    (job && (await explainJob(job, request))) ??
+    (await explainTask({ namespace, name: await findTask(object, request, phases) }, request));
+  return { ...explanation, replicaFailure: job && replicaFailureOf(job) };
+}
+
+function explainAutoscaler(autoscaler: HorizontalPodAutoscaler, nowMs: number): AutoscalerExplanation {
+  return { type: 'Autoscaler', autoscaler: keyOf(autoscaler), message: autoscalerLines(autoscaler, nowMs) };
+}
+
+/** A missing job is not an error, because a deleted job may still have tasks. */
+async function findJob(name: string, { client, namespace }: ExplainRequest): Promise<Job | undefined> {
+  const { items } = await client.list(Job, { namespace, fieldSelector: `metadata.name=${name}` });
+  return items[0];
+}
+
+/** Returns undefined if the explanation lies with one of the job's tasks. */
+async function explainJob(
+  job: Job,
+  { client, clock, onNote, onWarning }: ExplainRequest,
+): Promise<Explanation | undefined> {
+  const key = keyOf(job);
+  const { conditions, replicas = 0, pending = 0, unknown = 0 } = job.status;
+  const isQueued = conditionOf(conditions, 'Admitted')?.status === 'False';
+  const cause = replicaFailureOf(job);
+  if (cause !== undefined) {
+    const message = `cannot create or update its tasks: ${cause}`;
+    const failure: ReplicaFailureExplanation = { type: 'ReplicaFailure', job: key, message };
+    if (replicas + pending === 0 && !isQueued) return failure;
+    onNote?.(failure);
+  }
+  if (isQueued) return explainQueuedJob(client, job, onWarning);
+  const size = conditionOf(conditions, 'RightSized')?.message;
+  if (size !== undefined) onNote?.({ type: 'TaskSize', job: key, message: size });
+  if (job.spec.scale) {
+    const scale: JobScaleExplanation = { type: 'JobScale', job: key, message: scaleLines(job, clock.now()) };
+    if (pending + unknown === 0) return scale;
+    onNote?.(scale);
+  }
+  return undefined;
+}
+
+function replicaFailureOf(job: Job): string | undefined {
+  const condition = conditionOf(job.status.conditions, 'ReplicaFailure');
+  return condition?.status === 'True' ? (condition.message ?? condition.reason) : undefined;
+}

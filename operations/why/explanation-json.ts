@@ -1,0 +1,32 @@
+/** The JSON form of an explanation, which `gantry why -o json` prints and the dashboard serves. */
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { Explanation } from './explain.ts';
+
+export function explanationJson(explanation: Explanation): string {
+  // Assumptions are functions. The text beside them describes the same change.
+  const withoutAssumptions = (key: string, value: unknown): unknown =>
+    key === 'assumptions' ? undefined : value;
+  return `${JSON.stringify(fieldsOf(explanation), withoutAssumptions, 4)}\n`;
+}
+
+function fieldsOf(explanation: Explanation): object {
+  const { replicaFailure } = explanation;
+  switch (explanation.type) {
+    case 'TaskStatus':
+      return { task: keyOf(explanation.task), message: explanation.message, replicaFailure };
+    case 'BoundTask': {
+      const { task, leaving, nodes } = explanation;
+      return { task: keyOf(task), replicaFailure, node: task.spec.nodeName, leaving, nodes };
+    }
+    case 'PendingTask': {
+      const { task, message, reservation, pools, answer, outlook, together } = explanation;
+      return { task: keyOf(task), message, replicaFailure, reservation, pools, ...answer, outlook, together };
+    }
+    case 'QueuedJob': {
+      const { job, message, ideas = [] } = explanation;
+      return { job, message, replicaFailure, ideas };
+    }
+    default:
+      return { ...explanation, type: undefined };
+  }
+}
