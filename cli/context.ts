@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
-import { clusterNames } from '../cluster/local/local-cluster-name.ts';
+import { clusterNames } from '../cluster/cluster-names.ts';
 import type { Clock } from '../lib/clock.ts';
 import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';

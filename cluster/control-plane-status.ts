@@ -18,8 +18,8 @@ import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
-import { printColumns } from './columns.ts';
 import type { Output } from './options.ts';
+import { printColumns } from './output.ts';
 
 const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 

@@ -12,6 +12,7 @@ import { closeSync, openSync } from 'node:fs';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
+import { boundLogs } from './component-logs.ts';
 import {
   identify,
   isAlive,
@@ -21,7 +22,6 @@ import {
   terminate,
 } from './host/process-identity.ts';
 import { readJson, type SupervisedHome, writeJson } from './local/cluster-home.ts';
-import { boundLogs } from './local/component-logs.ts';
 import type { Part } from './local/parts.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {

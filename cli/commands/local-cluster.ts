@@ -1,6 +1,6 @@
 /** `gantry up`, `down` and `status`: handed on to the code that runs local clusters. */
 
-import { clusterNameWords, defaultClusterName } from '../../cluster/local/local-cluster-name.ts';
+import { clusterNameWords, defaultClusterName } from '../../cluster/cluster-names.ts';
 import type { DownOptions, UpOptions } from '../../cluster/options.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';

@@ -2,8 +2,8 @@
 
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
+import { clusterNames, defaultClusterName } from '../cluster-names.ts';
 import { localClusters } from './cluster-home.ts';
-import { clusterNames, defaultClusterName } from './local-cluster-name.ts';
 
 /** Flags of all commands. */
 export interface ClusterChoice {

@@ -22,8 +22,8 @@ import { dirname, join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
+import { type ClusterNames, clusterNames } from '../cluster-names.ts';
 import type { Driver } from '../options.ts';
-import { type ClusterNames, clusterNames } from './local-cluster-name.ts';
 import type { Bridge } from './network.ts';
 
 export interface NodeRecord {

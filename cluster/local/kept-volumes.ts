@@ -15,8 +15,8 @@ import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { runCommand } from '../../nodeagent/command.ts';
 import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
+import { clusterNameWords } from '../cluster-names.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
-import { clusterNameWords } from './local-cluster-name.ts';
 
 export interface NodeVolume extends StoredVolume {
   node: string;

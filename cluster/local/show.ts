@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { clusterNameWords } from '../cluster-names.ts';
 import type { Output } from '../options.ts';
 import type { ClusterHome } from './cluster-home.ts';
-import { clusterNameWords } from './local-cluster-name.ts';
 
 export async function showApplied(
   applied: readonly string[],

@@ -8,10 +8,10 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect as connectWith } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { printColumns } from '../columns.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { Output } from '../options.ts';
+import { printColumns } from '../output.ts';
 import { readParts } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 

@@ -17,7 +17,6 @@ import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
 import { ensureCertificates } from '../certificates.ts';
-import { examineMachine, type Machine } from '../host/machine.ts';
 import type { ReservedPorts } from '../host/ports.ts';
 import { signal } from '../host/process-identity.ts';
 import type { Output, UpOptions } from '../options.ts';
@@ -41,6 +40,7 @@ import {
   writeJson,
 } from './cluster-home.ts';
 import { bringBackNodes } from './deleted-nodes.ts';
+import { examineMachine, type Machine } from './examine-machine.ts';
 import { partHasPort } from './kept-ports.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';

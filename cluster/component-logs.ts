@@ -3,9 +3,9 @@
  * lives, so what is there is copied away and the file is emptied. Lines written in between may be lost.
  */
 import { copyFile, stat, truncate } from 'node:fs/promises';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import { Loop } from '../lib/loop.ts';
 
 export const maxLogBytes = 32 * 1024 * 1024;
 const checkEveryMs = 60_000;

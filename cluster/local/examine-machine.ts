@@ -1,8 +1,8 @@
 /** What this machine can do: system packages, the driver its nodes can have, namespaces. */
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { networkNamespacesProblem } from '../local/network.ts';
 import type { Driver, UpOptions } from '../options.ts';
+import { networkNamespacesProblem } from './network.ts';
 
 export interface Machine {
   driver: Driver;
