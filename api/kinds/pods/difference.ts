@@ -1,13 +1,16 @@
 /**
- * What one JSON value says beyond another, as a patch, and the way back. Like a merge patch (RFC 7386), but
- * lists whose items have names are told apart item by item.
+ * Computes and applies a patch between two JSON values. It works like a JSON merge patch (RFC 7386), except
+ * that lists of named items are compared item by item.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isJsonObject } from '../../../lib/json.ts';
 
 type Json = Record<string, unknown>;
 
-/** Undefined when both say the same. `withDifference(base, differenceOf(base, wanted))` is `wanted`. */
+/**
+ * Returns the patch that turns the first value into the second, or undefined if they are equal.
+ * `applyDifference` applies the patch.
+ */
 export function differenceOf(base: unknown, wanted: unknown): unknown {
   if (isJsonObject(base) && isJsonObject(wanted)) return objectDifference(base, wanted);
   if (Array.isArray(base) && Array.isArray(wanted)) {
@@ -44,7 +47,7 @@ export function withDifference(base: unknown, patch: unknown): unknown {
   return result;
 }
 
-/** Of a list whose items all have names of their own. */
+/** Returns the names of the list's items, or undefined unless every item has a unique name. */
 function namesOf(list: readonly unknown[]): string[] | undefined {
   const names = list.flatMap((item) =>
     isJsonObject(item) && typeof item['name'] === 'string' ? [item['name']] : [],

@@ -1,4 +1,7 @@
-/** What `kubectl get pods` prints: kubectl's own columns, its words for how a pod is doing included. */
+/**
+ * The columns of `kubectl get pods`. They match those of Kubernetes, including the values of the STATUS
+ * column.
+ */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
 import type { ContainerStatus } from '../tasks/task.ts';
@@ -8,17 +11,22 @@ const none = '<none>';
 
 export const podColumns: readonly Column<Pod>[] = [
   nameColumn,
-  { name: 'Ready', type: 'string', description: 'Containers that are ready, of all.', cell: readyCell },
+  {
+    name: 'Ready',
+    type: 'string',
+    description: 'The number of ready containers out of the total.',
+    cell: readyCell,
+  },
   {
     name: 'Status',
     type: 'string',
-    description: 'Phase, or the reason that matters more.',
+    description: 'The phase of the pod, or a more specific reason such as CrashLoopBackOff.',
     cell: podStatusCell,
   },
   {
     name: 'Restarts',
     type: 'integer',
-    description: 'Restarts of its containers.',
+    description: 'The total number of container restarts.',
     cell: ({ status }) => restarts(status.containerStatuses) + restarts(status.initContainerStatuses),
   },
   ageColumn,
@@ -26,28 +34,28 @@ export const podColumns: readonly Column<Pod>[] = [
     name: 'IP',
     type: 'string',
     priority: 1,
-    description: 'Address of the pod.',
+    description: 'The IP address of the pod.',
     cell: ({ status }) => status.podIP ?? none,
   },
   {
     name: 'Node',
     type: 'string',
     priority: 1,
-    description: 'Node it is bound to.',
+    description: 'The node that the pod is bound to.',
     cell: ({ spec }) => spec.nodeName ?? none,
   },
   {
     name: 'Nominated Node',
     type: 'string',
     priority: 1,
-    description: 'Node that is being made free for it.',
+    description: 'The node on which preemption is freeing capacity for the pod.',
     cell: ({ status }) => status.nominatedNodeName ?? none,
   },
   {
     name: 'Readiness Gates',
     type: 'string',
     priority: 1,
-    description: 'Further conditions that hold, of all.',
+    description: 'The number of satisfied readiness gates out of the total.',
     cell: gatesCell,
   },
 ];
@@ -75,7 +83,9 @@ function gatesCell({ spec, status }: Pod): string {
   return `${open.length}/${gates.length}`;
 }
 
-/** kubectl's STATUS (printPod of kubernetes/pkg/printers/internalversion). */
+/**
+ * Returns the STATUS column as Kubernetes computes it (printPod in kubernetes/pkg/printers/internalversion).
+ */
 function podStatusCell(pod: Pod): string {
   const { metadata, spec, status } = pod;
   if (metadata.deletionTimestamp !== undefined)
@@ -84,9 +94,13 @@ function podStatusCell(pod: Pod): string {
   return initialReason(pod) ?? containersReason(pod);
 }
 
-/** Undefined once the init containers have done their part. */
+/**
+ * Returns the `Init:...` status of a pod that is still initializing, or undefined once its init containers
+ * have finished.
+ */
 function initialReason({ spec, status }: Pod): string | undefined {
-  // A sidecar ends after them, and not always well.
+  // Ignore init containers once the pod is initialized. A sidecar exits after the main containers, and may
+  // exit with an error.
   if (isConditionTrue(status.conditions, 'Initialized')) return undefined;
   const all = spec.initContainers ?? [];
   for (const [index, { name, restartPolicy }] of all.entries()) {
@@ -118,7 +132,7 @@ function containersReason({ status }: Pod): string {
         (terminated.signal ? `Signal:${terminated.signal}` : `ExitCode:${terminated.exitCode}`),
     ];
   });
-  // kubectl looks from the last to the first: the first one's word counts.
+  // Kubernetes iterates from the last container to the first, so the reason of the first container wins.
   const reason = reasons[0] ?? status.reason ?? status.phase;
   if (reason !== 'Completed' || !containers.some(({ ready, state }) => ready && state.running)) return reason;
   return conditionOf(status.conditions, 'Ready')?.status === 'True' ? 'Running' : 'NotReady';

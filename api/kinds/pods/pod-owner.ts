@@ -1,13 +1,18 @@
 /**
- * Whose a Pod is. A task belongs to its Job; where the Job runs the pods of a workload of Kubernetes, the Pod shows that
- * workload: programs go by it (kubectl drain, kube-state-metrics). What is stored, and collected, stays the Job's. Pure.
+ * Translates the controller owner reference between a Task and its Pod view. A task is owned by its Job. If
+ * that Job runs the pods of a Kubernetes workload, the Pod shows the workload as its owner, because tools
+ * such as kubectl drain and kube-state-metrics rely on it. The stored reference, which the garbage collector
+ * uses, still points to the Job. Pure functions.
  */
 import type { KubeObject, OwnerReference } from '../../meta/object-meta.ts';
 import { workloadAnnotation } from '../names.ts';
 
 type Metadata = Partial<KubeObject['metadata']>;
 
-/** As the annotation of its tasks says it. */
+/**
+ * Returns the value of the workload annotation on a workload's tasks: its apiVersion, kind, name and UID,
+ * separated by spaces.
+ */
 export function workloadText({ apiVersion, kind, metadata: { name, uid = '' } }: KubeObject): string {
   return [apiVersion, kind, name, uid].join(' ');
 }
@@ -22,7 +27,10 @@ export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences
   };
 }
 
-/** `before`: of the task as it is stored. */
+/**
+ * Returns the owner references to store for a written Pod, with the workload replaced by the Job again.
+ * `before` is the metadata of the stored task.
+ */
 export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Metadata, 'ownerReferences'> {
   const workload = workloadOf(before);
   const job = before.ownerReferences?.find(({ controller }) => controller);
@@ -32,7 +40,10 @@ export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Me
   };
 }
 
-/** Anybody may write the annotation: what makes no sense says nothing. */
+/**
+ * Parses the workload annotation. Returns undefined for a malformed value, because any user can write the
+ * annotation.
+ */
 function workloadOf({ annotations }: Metadata): Omit<OwnerReference, 'controller'> | undefined {
   const [apiVersion, kind, name, uid, ...more] = annotations?.[workloadAnnotation]?.split(' ') ?? [];
   return apiVersion && kind && name && uid && more.length === 0 ? { apiVersion, kind, name, uid } : undefined;

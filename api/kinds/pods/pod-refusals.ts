@@ -1,7 +1,11 @@
 /**
- * Fields of a Pod that mean nothing to Gantry's nodes: whoever writes them is told, instead of getting something else than
- * what was asked for. What a pod can do without has no effect; without the others it waits, behind a scheduling gate that
- * names the field. Refused is what would take more of its node.
+ * Handles Pod fields that Gantry's nodes do not support, so that a Pod never silently runs differently than
+ * specified. There are three outcomes:
+ *
+ * - If the pod can run without the field, the field is ignored with a warning.
+ * - If the pod needs the field, the user gets a warning and the pod waits behind a scheduling gate named
+ *   after the field.
+ * - If the field would give the pod more access to its node, the request is rejected.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
@@ -10,98 +14,128 @@ import { serviceSigner } from '../tasks/service-identity.ts';
 type Json = Record<string, unknown>;
 
 interface Rule {
-  /** Within a spec, a container, … */
+  /** The name of the field within its parent, such as the pod spec or a container. */
   field: string;
   because: string;
-  /** What becomes of the pod; default: it waits. */
+  /** Whether the pod runs anyway or is rejected. If unset, the pod waits behind a scheduling gate. */
   pod?: 'runs' | 'refused';
-  /** Whether the value is harmless after all; absent: only `false` and the empty are. */
+  /** Returns true for values that are harmless. If unset, only `false` and empty values are harmless. */
   unless?: (value: unknown) => boolean;
 }
 
-const noRights = 'tasks never get more rights on their node';
+const noRights = 'tasks cannot be given additional privileges on their node';
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
 const usualProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
 
 const podRules: readonly Rule[] = [
   { field: 'hostPID', because: noRights, pod: 'refused' },
   { field: 'hostIPC', because: noRights, pod: 'refused' },
-  { field: 'setHostnameAsFQDN', because: 'host names are never fully qualified', pod: 'runs' },
-  { field: 'hostnameOverride', because: 'use hostname', pod: 'runs' },
-  { field: 'runtimeClassName', because: 'every node has one runtime' },
-  { field: 'overhead', because: 'every node has one runtime', pod: 'runs' },
-  { field: 'resources', because: 'resources are requested by containers', pod: 'runs' },
-  { field: 'resourceClaims', because: 'nobody allocates devices to claims' },
-  { field: 'os', because: 'nodes run Linux', unless: isLinux },
+  { field: 'setHostnameAsFQDN', because: 'fully qualified hostnames are not supported', pod: 'runs' },
+  { field: 'hostnameOverride', because: 'use spec.hostname instead', pod: 'runs' },
+  {
+    field: 'runtimeClassName',
+    because: 'RuntimeClasses are not supported, because each node has a single runtime',
+  },
+  {
+    field: 'overhead',
+    because: 'RuntimeClasses are not supported, because each node has a single runtime',
+    pod: 'runs',
+  },
+  {
+    field: 'resources',
+    because: 'pod-level resources are not supported; set resources on the containers',
+    pod: 'runs',
+  },
+  { field: 'resourceClaims', because: 'dynamic resource allocation is not supported' },
+  { field: 'os', because: 'only Linux nodes are supported', unless: isLinux },
   {
     field: 'preemptionPolicy',
-    because: 'the PriorityClass says whether tasks displace others',
+    because: 'only the PriorityClass determines the preemption policy',
     unless: (value) => value === 'PreemptLowerPriority',
     pod: 'runs',
   },
 ];
 
 const securityRules: readonly Rule[] = [
-  { field: 'appArmorProfile', because: 'nodes have no profiles of their own', unless: usualProfile },
-  { field: 'windowsOptions', because: 'nodes run Linux' },
+  {
+    field: 'appArmorProfile',
+    because: 'Localhost AppArmor profiles are not supported',
+    unless: usualProfile,
+  },
+  { field: 'windowsOptions', because: 'only Linux nodes are supported' },
   { field: 'sysctls', because: noRights, pod: 'runs' },
 ];
 
 const containerRules: readonly Rule[] = [
-  { field: 'volumeDevices', because: 'nodes give no block devices' },
-  { field: 'restartPolicyRules', because: 'containers have one restart policy', pod: 'runs' },
+  { field: 'volumeDevices', because: 'raw block volumes are not supported' },
+  { field: 'restartPolicyRules', because: 'per-container restart rules are not supported', pod: 'runs' },
 ];
 const mainContainerRules: readonly Rule[] = [
-  { field: 'restartPolicy', because: 'set it for all containers', pod: 'refused' },
+  {
+    field: 'restartPolicy',
+    because: 'set spec.restartPolicy instead, which applies to all containers',
+    pod: 'refused',
+  },
 ];
 const mountRules: readonly Rule[] = [
   {
     field: 'mountPropagation',
-    because: 'a container does not see what is mounted after its start',
+    because: 'mounts created after a container starts are not propagated',
     unless: (value) => value === 'None',
     pod: 'runs',
   },
-  { field: 'recursiveReadOnly', because: 'use readOnly', unless: (value) => value !== 'Enabled' },
+  {
+    field: 'recursiveReadOnly',
+    because: 'recursive read-only mounts are not supported; use readOnly instead',
+    unless: (value) => value !== 'Enabled',
+  },
 ];
 const variableRules: readonly Rule[] = [
-  { field: 'fileKeyRef', because: 'use fieldRef, configMapKeyRef or secretKeyRef' },
+  { field: 'fileKeyRef', because: 'use fieldRef, configMapKeyRef or secretKeyRef instead' },
 ];
 const isOwnSigner = (value: unknown): boolean => (value as Json)['signerName'] === serviceSigner;
 const projectedRules: readonly Rule[] = [
-  { field: 'podCertificate', because: `${serviceSigner} is who signs for tasks`, unless: isOwnSigner },
+  { field: 'podCertificate', because: `the only supported signer is ${serviceSigner}`, unless: isOwnSigner },
   {
     field: 'clusterTrustBundle',
-    because: `${serviceSigner} is whom tasks can trust`,
+    because: `the only supported signer is ${serviceSigner}`,
     unless: (value) => (value as Json)['optional'] === true || isOwnSigner(value),
   },
 ];
 
-/** A field that means nothing here, and where it is. */
+/** An unsupported field that a spec uses, with its field path. */
 interface Found extends Rule {
   path: string;
 }
 
-/** Causes with paths; empty for a spec that is let in. */
+/**
+ * Returns a Forbidden cause for each unsupported field that must be rejected. Returns an empty list if the
+ * spec is acceptable.
+ */
 export function refusedFields(spec: Json): Cause[] {
   return foreignFields(spec).flatMap(({ path, because, pod }) =>
     pod === 'refused' ? [forbidden(path, because)] : [],
   );
 }
 
-/** For whoever writes it. */
+/** Returns an API warning for each unsupported field that is accepted but has no effect. */
 export function fieldsWithoutEffect(spec: Json): string[] {
   return foreignFields(spec).flatMap((found) => {
     const { path, because, pod } = found;
     if (pod === 'refused') return [];
     const end =
-      pod === 'runs' ? '' : `; the pod waits until its scheduling gate ${gateOf(found)} is taken off`;
+      pod === 'runs'
+        ? ''
+        : `; the pod will not be scheduled until you remove its scheduling gate ${gateOf(found)}`;
     return [`${path}: has no effect: ${because}${end}`];
   });
 }
 
 const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
 
-/** With those that keep a pod waiting that cannot do without what it asks for. */
+/**
+ * Returns the spec with a scheduling gate added for each unsupported field that the pod cannot run without.
+ */
 export function withGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
   const { schedulingGates = [] } = spec;
   const missing = foreignFields(spec).flatMap((found) => (found.pod === undefined ? [gateOf(found)] : []));

@@ -1,6 +1,6 @@
 /**
- * The schema of a Pod: a task's own, and beside it what Kubernetes' Pod says and a task has no word for.
- * Where a task learns to say something, its schema is the one that counts.
+ * The Pod schema: the Task schema, extended with the Kubernetes Pod fields that a task does not have. If both
+ * define a field, the Task schema takes precedence.
  */
 import type { TSchema } from 'typebox';
 import type { Condition } from '../../meta/conditions.ts';
@@ -29,7 +29,7 @@ export interface Pod extends KubeObject {
   };
 }
 
-/** JSON Schema, as far as it is put together here. */
+/** The subset of JSON Schema that this file uses. */
 interface Schema {
   type?: string;
   description?: string;
@@ -45,9 +45,14 @@ const text = (description: string): Schema => ({ type: 'string', description });
 const flag = (description: string): Schema => ({ type: 'boolean', description });
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
-/** As in Kubernetes, whatever it is for a task. */
+/**
+ * Marks a field so that leaving it unset means its zero value, as in Kubernetes, even if a Task treats it
+ * differently.
+ */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
-/** Kept, or refused, as a whole. */
+/**
+ * An object with arbitrary properties. Its contents are not validated: it is stored or rejected as a whole.
+ */
 const open = (description: string): Schema => ({ type: 'object', additionalProperties: true, description });
 const closed = (description: string, properties: Record<string, Schema>): Schema => ({
   type: 'object',
@@ -65,146 +70,199 @@ const listOf = (items: Schema, mapKey?: string): Schema => ({
     : { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [mapKey] }),
 });
 const named = (description: string, properties: Record<string, Schema> = {}): Schema => ({
-  ...closed(description, { name: text('Name.'), ...properties }),
+  ...closed(description, { name: text('The name.'), ...properties }),
 });
 
 const securityFields: Record<string, Schema> = {
-  runAsUser: count('User id of the processes.'),
-  runAsGroup: count('Group id of the processes.'),
-  runAsNonRoot: flag('Refuse to run as root.'),
-  seLinuxOptions: open('Labels of SELinux.'),
-  seccompProfile: closed('Which system calls are let through.', {
-    type: text('RuntimeDefault, Unconfined or Localhost.'),
-    localhostProfile: text('A profile on the node.'),
+  runAsUser: count('The UID to run the container processes as.'),
+  runAsGroup: count('The GID to run the container processes as.'),
+  runAsNonRoot: flag('If true, a container that would run as root fails to start.'),
+  seLinuxOptions: open('The SELinux context for the containers.'),
+  seccompProfile: closed(
+    'The seccomp profile, which restricts the system calls that the containers may make.',
+    {
+      type: text('The type of profile: RuntimeDefault, Unconfined or Localhost.'),
+      localhostProfile: text('The profile on the node to use if type is Localhost.'),
+    },
+  ),
+  appArmorProfile: closed('The AppArmor profile. Localhost profiles are not supported.', {
+    type: text('The type of profile: RuntimeDefault, Unconfined or Localhost.'),
+    localhostProfile: text('The profile on the node to use if type is Localhost.'),
   }),
-  appArmorProfile: closed('Profile of AppArmor.', {
-    type: text('RuntimeDefault, Unconfined or Localhost.'),
-    localhostProfile: text('A profile on the node.'),
-  }),
-  windowsOptions: open('For nodes that run Windows.'),
+  windowsOptions: open('Windows-specific settings. Not supported, because all nodes run Linux.'),
 };
 
-const containerSecurity = closed('As whom the container runs, and what it may.', {
+const containerSecurity = closed('The user, privileges and other security settings of the container.', {
   ...securityFields,
-  readOnlyRootFilesystem: flag('Mount the root file system read-only.'),
-  privileged: flag('All rights on the node.'),
-  allowPrivilegeEscalation: flag('Containers never gain privileges, whatever this says.'),
-  capabilities: closed('Capabilities beside the usual ones.', {
-    add: texts('Given.'),
-    drop: texts('Taken.'),
+  readOnlyRootFilesystem: flag("If true, the container's root filesystem is mounted read-only."),
+  privileged: flag('If true, the container runs with full privileges on the node.'),
+  allowPrivilegeEscalation: flag(
+    'Whether a process can gain more privileges than its parent, for example through a setuid program.',
+  ),
+  capabilities: closed('The Linux capabilities to add to or drop from the default set.', {
+    add: texts('The capabilities to add.'),
+    drop: texts('The capabilities to drop.'),
   }),
-  procMount: text('How /proc is shown.'),
+  procMount: text('Whether sensitive paths in /proc are masked.'),
 });
 
-const container = closed('A container.', {
-  ports: listOf(closed('A port.', { hostPort: emptyWhenAbsent(count('Port of the node.')) })),
+const container = closed('A container in the pod.', {
+  ports: listOf(
+    closed('A port that the container listens on.', {
+      hostPort: emptyWhenAbsent(count('The port to expose on the node.')),
+    }),
+  ),
   env: listOf(
-    named('A variable.', {
-      valueFrom: closed('Where the value is taken from.', {
-        fileKeyRef: open('A key of a file.'),
+    named('An environment variable.', {
+      valueFrom: closed('The source of the value.', {
+        fileKeyRef: open('Selects a key of an environment file. Not supported.'),
       }),
     }),
   ),
-  resources: closed('How much of the node the container needs.', {
-    claims: listOf(named('A claim.', { request: text('Request in the claim.') }), 'name'),
+  resources: closed('The resource requests and limits of the container.', {
+    claims: listOf(
+      named('A reference to an entry of spec.resourceClaims.', {
+        request: text('The name of a request in the referenced claim.'),
+      }),
+      'name',
+    ),
   }),
   resizePolicy: listOf(
-    closed('What a change of resources needs.', {
-      resourceName: text('Name of the resource.'),
-      restartPolicy: text('NotRequired or RestartContainer.'),
+    closed('How the container reacts to an in-place resize of one resource.', {
+      resourceName: text('The name of the resource.'),
+      restartPolicy: text('Whether a resize restarts the container: NotRequired or RestartContainer.'),
     }),
   ),
   volumeMounts: listOf(
-    closed('A mount.', {
-      mountPropagation: text('None, HostToContainer or Bidirectional.'),
-      recursiveReadOnly: text('Disabled, IfPossible or Enabled.'),
+    closed('A volume mounted into the container.', {
+      mountPropagation: text(
+        'How mounts propagate between the node and the container. Only None is supported; HostToContainer and Bidirectional have no effect.',
+      ),
+      recursiveReadOnly: text(
+        'Whether a read-only mount is recursively read-only: Disabled, IfPossible or Enabled. Enabled is not supported.',
+      ),
     }),
   ),
   volumeDevices: listOf(
-    named('A block device.', { devicePath: text('Path in the container.') }),
+    named('A raw block device for the container. Not supported.', {
+      devicePath: text('The path of the device in the container.'),
+    }),
     'devicePath',
   ),
   securityContext: containerSecurity,
-  stdin: flag('Keep standard input open for who attaches.'),
-  stdinOnce: flag('Close standard input when the first who attached leaves.'),
-  tty: flag('Give the container a terminal.'),
-  restartPolicy: text('When this container is started again.'),
-  restartPolicyRules: listOf(open('When this container is started again.')),
+  stdin: flag('If true, standard input stays open so that clients can attach to it.'),
+  stdinOnce: flag('If true, standard input is closed when the first attached client disconnects.'),
+  tty: flag('If true, a TTY is allocated for the container.'),
+  restartPolicy: text(
+    'The restart policy of this container. Supported only on init containers, where Always defines a sidecar.',
+  ),
+  restartPolicyRules: listOf(open('A rule that decides whether this container is restarted. Has no effect.')),
 });
 
-/** Sources of volumes that nodes do not have. */
+/** The Pod volume types that Gantry's nodes do not support. */
 export const foreignPodSources = [...foreignVolumeSources, 'ephemeral', 'gitRepo', 'image'];
 const openSources = (sources: readonly string[]): Record<string, Schema> =>
-  Object.fromEntries(sources.map((source) => [source, open('A source of files.')]));
-const volume = closed('A volume.', {
+  Object.fromEntries(
+    sources.map((source) => [
+      source,
+      open(
+        'A Kubernetes volume type that Gantry does not support. Containers that mount the volume do not start.',
+      ),
+    ]),
+  );
+const volume = closed('A volume that containers of the pod can mount.', {
   ...openSources(foreignPodSources),
-  projected: closed('Several sources in one directory.', {
+  projected: closed('Combines several volume sources in one directory.', {
     sources: listOf(
-      closed('One of them.', {
-        clusterTrustBundle: closed('The certificates of an authority.', {
-          name: text('Of a ClusterTrustBundle.'),
-          labelSelector: open('Which of them.'),
+      closed('One source of the projected volume.', {
+        clusterTrustBundle: closed('Projects the CA certificates of a signer into a file.', {
+          name: text('The name of a ClusterTrustBundle.'),
+          labelSelector: open('Selects ClusterTrustBundles by their labels.'),
         }),
-        podCertificate: closed('A certificate.', { userAnnotations: open('For the signer.') }),
+        podCertificate: closed('Projects a private key and a certificate for the pod.', {
+          userAnnotations: open('Additional information to pass to the signer.'),
+        }),
       }),
     ),
   }),
 });
 
-const spec = closed('What runs, and where.', {
+const spec = closed('The containers to run, and the constraints on where to run them.', {
   containers: listOf(container),
   initContainers: listOf(container),
   volumes: listOf(volume),
-  securityContext: closed('As whom the containers run.', {
+  securityContext: closed('The security settings for all containers of the pod.', {
     ...securityFields,
-    fsGroup: count('Group that owns the volumes.'),
-    fsGroupChangePolicy: text('When the group of a volume is changed.'),
-    supplementalGroups: { type: 'array', items: count('A group.'), description: 'Further groups.' },
-    supplementalGroupsPolicy: text('Whether groups of the image count.'),
-    seLinuxChangePolicy: text('When labels of a volume are changed.'),
-    sysctls: listOf(named('A kernel parameter.', { value: text('Its value.') })),
+    fsGroup: count('The GID that owns the volumes of the pod.'),
+    fsGroupChangePolicy: text('When the group ownership of a volume is changed to fsGroup.'),
+    supplementalGroups: {
+      type: 'array',
+      items: count('A group ID.'),
+      description: 'Additional GIDs for all container processes.',
+    },
+    supplementalGroupsPolicy: text('Whether the group memberships defined in the image also apply.'),
+    seLinuxChangePolicy: text('How SELinux labels are applied to volumes.'),
+    sysctls: listOf(
+      named('A kernel parameter for the pod. Has no effect.', { value: text('The value of the parameter.') }),
+    ),
   }),
-  serviceAccount: text('The same, by its old name.'),
-  hostNetwork: emptyWhenAbsent(flag('Whether the containers share the network of their node.')),
-  hostPID: flag("Whether the containers see the node's processes."),
-  hostIPC: flag("Whether the containers share the node's IPC."),
-  hostUsers: flag("Whether the containers share the node's users."),
-  hostnameOverride: text('Host name, whatever the other fields say.'),
-  shareProcessNamespace: flag("Whether the containers see each other's processes."),
-  setHostnameAsFQDN: flag('Whether the host name is fully qualified.'),
-  preemptionPolicy: text('Whether it displaces others.'),
-  runtimeClassName: text('Which runtime runs it.'),
-  overhead: open('What the runtime itself needs.'),
-  os: named('Operating system of the node.'),
-  resources: open('Resources of the whole pod.'),
-  resourceClaims: listOf(open('A claim of resources.'), 'name'),
+  serviceAccount: text('A deprecated alias for serviceAccountName.'),
+  hostNetwork: emptyWhenAbsent(flag("If true, the containers use the node's network namespace.")),
+  hostPID: flag(
+    "If true, the containers use the node's PID namespace. Not supported: a pod that sets it is rejected.",
+  ),
+  hostIPC: flag(
+    "If true, the containers use the node's IPC namespace. Not supported: a pod that sets it is rejected.",
+  ),
+  hostUsers: flag("Whether the containers use the node's user namespace."),
+  hostnameOverride: text('Overrides the hostname of the pod. Has no effect; use hostname instead.'),
+  shareProcessNamespace: flag('If true, the containers share one PID namespace.'),
+  setHostnameAsFQDN: flag("If true, the pod's hostname is its fully qualified domain name. Has no effect."),
+  preemptionPolicy: text(
+    'Whether the pod may preempt pods of lower priority. Has no effect; the PriorityClass determines the policy.',
+  ),
+  runtimeClassName: text(
+    'The RuntimeClass of the pod. Not supported: a pod that sets it waits behind a scheduling gate.',
+  ),
+  overhead: open('The resources that the container runtime itself needs for the pod. Has no effect.'),
+  os: named('The operating system that the pod requires. Only linux is supported.'),
+  resources: open('Pod-level resource requests and limits. Has no effect; set resources on the containers.'),
+  resourceClaims: listOf(
+    open(
+      'A ResourceClaim for dynamic resource allocation. Not supported: a pod that has one waits behind a scheduling gate.',
+    ),
+    'name',
+  ),
   ephemeralContainers: listOf(container),
 });
 
-const address = closed('An address.', { ip: text('The address.') });
+const address = closed('An IP address entry.', { ip: text('The IP address.') });
 const containerStatuses = listOf(
-  named('How one container is doing.', {
-    allocatedResources: open('What is set aside.'),
-    allocatedResourcesStatus: listOf(open('How a resource is doing.')),
-    resources: open('What it runs with.'),
-    volumeMounts: listOf(open('A mount.')),
-    user: open('As whom it runs.'),
-    stopSignal: text('Signal that stops it.'),
+  named('The status of one container.', {
+    allocatedResources: open('The resource requests that are allocated to the container on the node.'),
+    allocatedResourcesStatus: listOf(open('The health of a resource that is allocated to the container.')),
+    resources: open('The resource requests and limits that are currently applied to the container.'),
+    volumeMounts: listOf(open('The status of a volume mount.')),
+    user: open('The user that the container runs as.'),
+    stopSignal: text('The signal that is sent to stop the container.'),
   }),
 );
-const status = closed('What is, as the node agent last reported it.', {
+const status = closed('The most recently observed state of the pod, as reported by the node agent.', {
   containerStatuses,
   initContainerStatuses: containerStatuses,
   ephemeralContainerStatuses: containerStatuses,
   hostIPs: listOf(address),
-  podIP: text('Address of the pod.'),
+  podIP: text('The IP address of the pod.'),
   podIPs: listOf(address, 'ip'),
-  nominatedNodeName: text('Node that is being made free for it.'),
-  resize: text('How a change of resources is doing.'),
-  resourceClaimStatuses: listOf(open('A claim of resources.'), 'name'),
+  nominatedNodeName: text('The node on which preemption is freeing capacity for the pod.'),
+  resize: text('The status of an in-place resize.'),
+  resourceClaimStatuses: listOf(open('The status of a ResourceClaim.'), 'name'),
 });
 
-/** What belongs to a task alone: the place it has in its job, and the devices that are set aside for it. */
+/**
+ * The Task spec fields that a Pod does not have, such as the task's position in its job and its allocated
+ * devices.
+ */
 export const taskOnlyFields = [
   'job',
   'index',
@@ -226,19 +284,19 @@ export const podSchema: TSchema = objectShape(
   names.Pod,
   {
     spec: asShape(without(both(taskSpecShape, spec), taskOnlyFields)),
-    // A task has its node's addresses as texts, a Pod as objects.
+    // `hostIPs` is a list of strings in a Task, but a list of objects in a Pod.
     status: withDefault(
       asShape(both(without(taskStatusShape as unknown as Schema, ['hostIPs']), status)),
       {},
     ),
   },
-  'A task, in the form of a Pod of Kubernetes.',
+  'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
 );
 
-/** The schema of tasks, for telling what they can say. */
+/** The Task spec schema, used to determine which Pod fields a task can store. */
 export const taskSpecSchema: Schema = taskSpecShape as unknown as Schema;
 
-/** `known`, and what `more` has beside it. */
+/** Recursively merges two schemas. Where both define a keyword, `known` takes precedence over `more`. */
 function both(known: Schema | TSchema, more: Schema): Schema {
   const { properties, items, ...rest } = known as Schema;
   return {
@@ -251,7 +309,10 @@ function both(known: Schema | TSchema, more: Schema): Schema {
   };
 }
 
-/** How kubectl makes patches of lists that are merged item by item. */
+/**
+ * Returns the strategic merge patch extensions for a list with map keys, so that kubectl patches it item by
+ * item.
+ */
 function patchedBy(schema: Schema): Schema {
   const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as string[];
   if (key === undefined) return {};

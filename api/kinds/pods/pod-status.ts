@@ -1,12 +1,12 @@
 /**
- * The status of a task in the words of a Pod, and back. A Pod's status is what its task's says; nothing of
- * its own is kept.
+ * Converts between the status of a Task and the status of a Pod. The Pod status is derived entirely from the
+ * task's and is not stored separately.
  */
 import { isDeepStrictEqual } from 'node:util';
 
 type Json = Record<string, unknown>;
 
-/** Fields of a task's status that a Pod has no word for. */
+/** The Task status fields that have no equivalent in a Pod. */
 const hiddenFields = ['pending', 'finishTime', 'usage', 'addresses', 'executorStatus'];
 
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
@@ -33,7 +33,10 @@ function mapped(status: Json, field: string, change: (item: Json) => Json): Json
   return Array.isArray(list) ? { [field]: list.map(change) } : {};
 }
 
-/** Clients of Kubernetes rely on these fields. */
+/**
+ * Converts a container status to its Pod form. Always sets `image`, `imageID` and `lastState`, because
+ * Kubernetes clients rely on them.
+ */
 function podContainerStatus(
   { pid: _pid, failedProbe: _probe, state, ...status }: Json,
   { initContainerStatuses }: Json,
@@ -48,7 +51,10 @@ function podContainerStatus(
   };
 }
 
-/** One that never ran has no end in Kubernetes: it waits for ever. */
+/**
+ * Converts a container state to its Pod form. In Kubernetes, a container that never started stays waiting and
+ * is never reported as terminated.
+ */
 function podContainerState(state: Json, isInitialised: boolean): Json {
   const [waiting, terminated] = [state['waiting'], state['terminated']] as (Json | undefined)[];
   if (waiting?.['reason'] === 'TaskInitializing')
@@ -73,7 +79,10 @@ function renamed(condition: Json, from: 0 | 1): Json {
   return pair ? { ...condition, type: pair[1 - from] } : condition;
 }
 
-/** What a Pod's status changes in its task's. */
+/**
+ * Converts a written Pod status to a Task status, by applying only the changed fields to the stored status
+ * `before`.
+ */
 export function taskStatus(status: Json, before: Json = {}): Json {
   const shown = podStatus(before);
   const changes = Object.entries(status).filter(
@@ -92,7 +101,10 @@ export function taskStatus(status: Json, before: Json = {}): Json {
   return changed;
 }
 
-/** Without what is empty: clients leave that out, and mean the same. */
+/**
+ * Returns the value without empty strings, objects and lists. Clients omit empty fields, which must not count
+ * as a change.
+ */
 function saidIn(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(saidIn);
   if (typeof value !== 'object' || value === null) return value;
@@ -105,7 +117,10 @@ const isEmpty = (value: unknown): boolean =>
 
 const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs', 'nominatedNodeName']);
 
-/** What a Pod's containers have no word for. */
+/**
+ * Returns the container status with the task-only fields `pid` and `failedProbe` restored from the stored
+ * status.
+ */
 function withOwnFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;
   const { pid, failedProbe } = known ?? {};

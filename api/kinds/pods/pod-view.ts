@@ -1,9 +1,10 @@
 /**
- * A Task as a Pod, and a Pod as the Task that is stored. Pure.
+ * Converts a Task to a Pod for reads, and a Pod to the stored Task for writes. Pure functions.
  *
- * Most of a Pod's spec is the task's own. What a task has no word for stands, as the difference, in an
- * annotation of the task, and is put back when the Pod is shown: whatever was written is read again. Nobody
- * else can write that annotation (task.ts): it would change what the task runs with the next write of its Pod.
+ * Most of a Pod's spec maps directly to the task's spec. Fields that a task does not have are stored as a
+ * patch in an annotation of the task, and are restored when the Pod is read, so every written field
+ * round-trips. Only Pod writes can set that annotation (see task.ts). Otherwise, editing it would change what
+ * the task runs on the next write of its Pod.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { View } from '../define-kind.ts';
@@ -58,7 +59,7 @@ export function asShown(spec: Json): Json {
   return withContainerDefaults(withApiAccess(spec));
 }
 
-/** Without what every Pod shows whether it is said or not. */
+/** Returns the Pod spec without the defaults that are added to every Pod when it is read. */
 export function asSaid<T extends Json>(spec: T): T {
   return withoutContainerDefaults(withoutApiAccess(spec));
 }
@@ -72,7 +73,10 @@ function annotationsWith(
   return annotations ? { annotations: others } : {};
 }
 
-/** The same text for the same difference, so that writing what is there changes nothing. */
+/**
+ * Serializes a value as JSON with sorted keys, so that rewriting an unchanged Pod does not change the
+ * annotation.
+ */
 function inOneOrder(value: unknown): string {
   return JSON.stringify(value, (_field, member: unknown) =>
     typeof member === 'object' && member !== null && !Array.isArray(member)
@@ -81,7 +85,7 @@ function inOneOrder(value: unknown): string {
   );
 }
 
-/** A task's spec in the words of a Pod, as far as the task goes. */
+/** Converts a Task spec to a Pod spec, without the Pod-only fields that are stored in the annotation. */
 function asPodSpec(spec: Json): Json {
   const shown = Object.entries(spec).filter(([field]) => !taskOnlyFields.some((own) => own === field));
   const { serviceAccountName: serviceAccount, volumes } = spec;
@@ -94,10 +98,11 @@ function asPodSpec(spec: Json): Json {
   };
 }
 
-/** What a task can say of the Pod's spec. */
+/** Returns the part of a Pod spec that a Task spec can represent. */
 export function asTaskSpec(spec: Json): Json {
   const { securityContext, dnsPolicy, volumes, ...rest } = known(spec, taskSpecSchema) as Json;
-  // Every Pod shows them, also where its task has none.
+  // Every Pod shows an empty securityContext and the default dnsPolicy, so do not store those values in the
+  // task.
   const isSaid = Object.keys((securityContext ?? {}) as Json).length > 0;
   return {
     ...rest,
@@ -107,7 +112,10 @@ export function asTaskSpec(spec: Json): Json {
   };
 }
 
-/** Volumes that nodes do not have keep the name of their kind: else they would look like empty directories. */
+/**
+ * Records the type of each unsupported volume in its `foreign` field. Without it, the volume would be treated
+ * as an emptyDir.
+ */
 function withForeign(volumes: readonly Json[], written: readonly Json[]): Json[] {
   return volumes.map((volume, at) => {
     const foreign = foreignPodSources.find((source) => written[at]?.[source] !== undefined);
@@ -117,7 +125,7 @@ function withForeign(volumes: readonly Json[], written: readonly Json[]): Json[]
 
 type Schema = typeof taskSpecSchema;
 
-/** The value without the fields that the schema does not know. */
+/** Returns the value without the fields that the schema does not define. */
 function known(value: unknown, { properties, items }: Schema): unknown {
   if (Array.isArray(value)) return items ? value.map((item) => known(item, items)) : value;
   if (!properties || typeof value !== 'object' || value === null) return value;

@@ -1,6 +1,7 @@
 /**
- * Pod: a task, seen and written in the form of core/v1, so that what knows Kubernetes knows Gantry's tasks.
- * Nothing is stored as a Pod, and nothing but this door knows them (pod-view.ts).
+ * Pod is the core/v1 view of a task, which lets Kubernetes clients read and write Gantry's tasks. Pods are
+ * never stored. The API server converts them to and from Tasks (pod-view.ts), and other components work only
+ * with Tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
@@ -19,12 +20,12 @@ import { fieldsWithoutEffect, refusedFields } from './pod-refusals.ts';
 import { type Pod, podSchema } from './pod-schema.ts';
 import { asSaid, asShown, asTaskSpec, podView } from './pod-view.ts';
 
-/** Safe because what it looks at is the same in both forms. */
+/** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
 const { strategy } = taskKind as unknown as KindDefinition<Pod>;
 
 export const podKind = defineKind<Pod>({
   ...names.Pod,
-  description: 'A task, in the form of a Pod of Kubernetes.',
+  description: 'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
   schema: podSchema,
   statusSubresource: true,
   view: podView,
@@ -46,7 +47,8 @@ export const podKind = defineKind<Pod>({
       strategy.applyDefaults?.(pod);
       if (!old) pod.spec['enableServiceLinks'] ??= true;
       defaultPodSpec(pod.spec);
-      // What a client leaves out that every Pod shows has not changed.
+      // Restore the defaults that every Pod shows, so that an update that omits them does not count as a
+      // change.
       if (old) pod.spec = asShown(asSaid(pod.spec)) as Pod['spec'];
     },
     validate: validatePod,
@@ -65,7 +67,10 @@ function fixedPodSpec(spec: Pod['spec']): unknown {
   return fixedSpec(asSaid(spec));
 }
 
-/** A Pod that says nothing has a network of its own, where nodes can give one. */
+/**
+ * Returns the Task spec for a Pod, with `hostNetwork` defaulting to false. A Pod gets its own network if the
+ * nodes support it.
+ */
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as unknown as TaskSpec;
 }

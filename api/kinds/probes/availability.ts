@@ -1,6 +1,7 @@
 /**
- * How often a probe was answered, in a few buckets, and what that says of an objective. Pure. Answers are counted, not seconds:
- * time in which nobody asked is neither good nor bad, and a clock that jumps makes no downtime.
+ * Computes the availability, error budget and burn rate of a Probe from its results, which are stored in a
+ * few time buckets. It counts results, not seconds. Periods without checks therefore count as neither up nor
+ * down, and a clock jump causes no apparent downtime. Pure functions.
  */
 import { timestamp } from '../../meta/object-meta.ts';
 
@@ -30,11 +31,12 @@ export function withAnswerIn(history: History, isGood: boolean, nowMs: number): 
   return Object.fromEntries(
     series.map(({ name, sizeMs, count }) => {
       const from = timestamp(Math.floor(nowMs / sizeMs) * sizeMs);
-      // What is of the future is of a clock that was wrong then.
+      // Drop buckets in the future, which were written while the clock was wrong.
       const known = (history[name] ?? []).filter((bucket) => bucket.from <= from);
       const current = known.find((bucket) => bucket.from === from) ?? { from, good: 0, bad: 0 };
       const next = { from, good: current.good + (isGood ? 1 : 0), bad: current.bad + (isGood ? 0 : 1) };
-      // By number, not by age: else a clock that is ahead for a moment would forget everything.
+      // Trim by count, not by age. Otherwise a clock that briefly jumps ahead would discard the whole
+      // history.
       return [name, [...known.filter((bucket) => bucket !== current), next].slice(-count)];
     }),
   );
@@ -45,7 +47,10 @@ export interface Answers {
   bad: number;
 }
 
-/** What was counted in the last `windowMs`, up to a bucket more. */
+/**
+ * Returns the number of successful and failed checks in the last `windowMs`. The result may include up to one
+ * extra bucket.
+ */
 export function answersIn(history: History, windowMs: number, nowMs: number): Answers {
   const { name, sizeMs } = series.find((each) => windowMs <= each.sizeMs * (each.count - 1)) ?? series[2];
   const buckets = (history[name] ?? []).filter(({ from }) => {
@@ -58,7 +63,10 @@ export function answersIn(history: History, windowMs: number, nowMs: number): An
   };
 }
 
-/** From 0 to 1; undefined: nobody has asked. */
+/**
+ * Returns the fraction of checks in the last `windowMs` that succeeded, from 0 to 1, or undefined if there
+ * were no checks.
+ */
 export function availabilityIn(history: History, windowMs: number, nowMs: number): number | undefined {
   const { good, bad } = answersIn(history, windowMs, nowMs);
   return good + bad === 0 ? undefined : good / (good + bad);
@@ -71,12 +79,15 @@ export interface Objective {
 
 const objectiveMs = 30 * dayMs;
 
-/** `99.9%` leaves 0.001. */
+/** Returns the fraction of checks that may fail under an objective, such as 0.001 for `99.9%`. */
 function allowedShare(objective: string): number {
   return 1 - Number.parseFloat(objective) / 100;
 }
 
-/** What is left of the failures that the objective allows in 30 days, of 1; less than 0: more than all is used up. */
+/**
+ * Returns the remaining fraction of the 30-day error budget, or undefined if there is no objective. A
+ * negative value means that the budget is overspent.
+ */
 export function budgetLeft(
   history: History,
   { objective, periodSeconds }: Objective,
@@ -87,16 +98,25 @@ export function budgetLeft(
   return 1 - answersIn(history, objectiveMs, nowMs).bad / allowed;
 }
 
-/** Of Google's SRE workbook: both windows must burn so many times faster than the budget allows. The short one ends the alarm soon. */
+/**
+ * Multiwindow burn rate alerts, from Google's SRE Workbook. An alert fires when the burn rate exceeds `rate`
+ * in both windows. The short window makes the alert resolve soon after recovery.
+ */
 const burnAlerts = [
   { longMs: hourMs, shortMs: 5 * minuteMs, rate: 14.4 },
   { longMs: 6 * hourMs, shortMs: 30 * minuteMs, rate: 6 },
   { longMs: 3 * dayMs, shortMs: 6 * hourMs, rate: 1 },
 ];
-/** One failure of the first few answers says nothing. */
+/**
+ * The minimum number of checks in a window before it can trigger an alert. One failure among only a few
+ * checks is not significant.
+ */
 const fewestAnswers = 10;
 
-/** How many times faster than allowed the budget is used up; undefined: not so fast that somebody should know. */
+/**
+ * Returns how many times faster than allowed the error budget is being spent, or undefined if the rate is too
+ * low for an alert.
+ */
 export function burnRate(history: History, objective: string, nowMs: number): number | undefined {
   const rateIn = (windowMs: number): number => {
     const { good, bad } = answersIn(history, windowMs, nowMs);
@@ -108,7 +128,10 @@ export function burnRate(history: History, objective: string, nowMs: number): nu
   return alert && rateIn(alert.longMs);
 }
 
-/** `99.95%`; never rounded up to 100 %. */
+/**
+ * Formats a fraction as a percentage such as `99.95%`. Rounds down, so that it never overstates availability
+ * as 100%.
+ */
 export function percent(share: number | undefined): string | undefined {
   return share === undefined ? undefined : `${Math.floor(share * 100_000 + 1e-6) / 1000}%`;
 }

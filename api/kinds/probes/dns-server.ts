@@ -1,7 +1,9 @@
-/** `spec.dns.server`: the address of a server, with a port or without. */
+/** Parses a Probe's `spec.dns.server`: an IP address with an optional port. */
 import { isIP } from 'node:net';
 
-/** `10.0.0.2`, `10.0.0.2:5353`, `fd12::2` or `[fd12::2]:5353`; undefined for anything else. */
+/**
+ * Parses `10.0.0.2`, `10.0.0.2:5353`, `fd12::2` or `[fd12::2]:5353`. Returns undefined for any other format.
+ */
 export function dnsServerOf(text: string): { address: string; port: number } | undefined {
   if (isIP(text) !== 0) return { address: text, port: 53 };
   const [, inBrackets, bare, digits = '53'] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text) ?? [];

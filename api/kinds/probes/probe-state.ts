@@ -1,13 +1,19 @@
-/** What a probe's status says at a moment, for clients that do not load its schema. */
+/**
+ * Derives the current state of a Probe from its status. Separate from probe.ts, so that clients need not load
+ * the Probe schema.
+ */
 interface Asked {
   spec: { periodSeconds: number; timeoutSeconds: number };
   status: { state?: 'Up' | 'Down'; lastProbeTime?: string };
 }
 
-/** The status is written once a minute at least while somebody asks. */
+/** While a Probe is being checked, its status is written at least this often. */
 const writtenMs = 60_000;
 
-/** `Unknown` when nobody has asked for a while, whatever was known before. */
+/**
+ * Returns the state of the Probe, or `Unknown` if it has not been checked recently, regardless of its last
+ * recorded state.
+ */
 export function stateOf({ spec, status }: Asked, nowMs: number): 'Up' | 'Down' | 'Unknown' {
   const { state, lastProbeTime = '' } = status;
   const staleMs = 2 * writtenMs + 2 * (spec.periodSeconds + spec.timeoutSeconds) * 1000;

@@ -1,6 +1,7 @@
 /**
- * Probe: asks something as its clients would, at intervals, and keeps how often it was answered. Unlike the probes of containers,
- * it changes nothing: it tells people.
+ * Probe is a black-box uptime check. It periodically sends a request to a target, as a client would, and
+ * records the target's availability. Unlike a container probe, it only reports and alerts, and never affects
+ * tasks.
  */
 import type { Static } from 'typebox';
 import { humanDuration } from '../../../lib/duration.ts';
@@ -24,113 +25,169 @@ import { availabilityIn, budgetLeft, dayMs, hourMs, percent } from './availabili
 import { dnsServerOf } from './dns-server.ts';
 import { stateOf } from './probe-state.ts';
 
-const host = text('A name or an address; a service of the cluster by the names that its tasks use.', {
-  minLength: 1,
-  maxLength: 253,
-  pattern: '^[A-Za-z0-9_.:-]+$',
-});
-const port = count('Its port.', { minimum: 1, maximum: 65535 });
+const host = text(
+  'The hostname or IP address of the target. A Service in the cluster can be addressed by the same DNS names that tasks use.',
+  {
+    minLength: 1,
+    maxLength: 253,
+    pattern: '^[A-Za-z0-9_.:-]+$',
+  },
+);
+const port = count('The port of the target.', { minimum: 1, maximum: 65535 });
 
 const httpShape = closedObject(
   {
-    url: text('What to get: http:// or https://. Redirects are followed.', { minLength: 1, maxLength: 2048 }),
+    url: text('The http:// or https:// URL to request with GET. Redirects are followed.', {
+      minLength: 1,
+      maxLength: 2048,
+    }),
     status: optional(
-      count('The status that the answer must have. Default: any from 200 to 299.', {
+      count('The expected HTTP status code. If unset, any code from 200 to 299 is a success.', {
         minimum: 100,
         maximum: 599,
       }),
     ),
     text: optional(
-      text('What must stand in the first megabyte of the answer.', { minLength: 1, maxLength: 1024 }),
+      text('Text that must appear in the first megabyte of the response body.', {
+        minLength: 1,
+        maxLength: 1024,
+      }),
     ),
     caBundle: optional(
-      text('Who signed its certificate: PEM in base64. Default: the authorities that Node.js trusts.'),
+      text(
+        "Base64-encoded PEM CA certificates used to verify the server's certificate. Defaults to the CAs that Node.js trusts.",
+      ),
     ),
   },
-  { description: 'Gets a page.' },
+  { description: 'Checks the target with an HTTP GET request.' },
 );
 
 const dnsShape = closedObject(
   {
-    name: text('What to look up.', { minLength: 1, maxLength: 253 }),
-    type: withDefault(oneOf(['A', 'AAAA', 'CNAME', 'MX', 'NS', 'SRV', 'TXT'], 'Type of the records.'), 'A'),
-    answer: optional(text('What must be among the answers.', { minLength: 1, maxLength: 1024 })),
+    name: text('The DNS name to look up.', { minLength: 1, maxLength: 253 }),
+    type: withDefault(
+      oneOf(['A', 'AAAA', 'CNAME', 'MX', 'NS', 'SRV', 'TXT'], 'The type of DNS record to look up.'),
+      'A',
+    ),
+    answer: optional(
+      text('A value that must appear among the returned records.', { minLength: 1, maxLength: 1024 }),
+    ),
     server: optional(
-      text('Address of the server to ask, with :port unless that is 53. Default: those of the machine.'),
+      text(
+        'The IP address of the DNS server to query, with :port if the port is not 53. Defaults to the resolvers of the machine that runs the check.',
+      ),
     ),
   },
-  { description: 'Looks up a name.' },
+  { description: 'Checks that a DNS name resolves.' },
 );
 
 const specShape = closedObject(
   {
     http: optional(httpShape),
-    tcp: optional(closedObject({ host, port }, { description: 'Connects.' })),
+    tcp: optional(
+      closedObject(
+        { host, port },
+        { description: 'Checks that a TCP connection to the target can be opened.' },
+      ),
+    ),
     grpc: optional(
       closedObject(
         {
           host,
           port,
-          service: optional(text('Which service. Default: the server itself.', { maxLength: 253 })),
+          service: optional(
+            text(
+              'The name of the gRPC service to check. If unset, the overall health of the server is checked.',
+              { maxLength: 253 },
+            ),
+          ),
         },
-        { description: 'Asks grpc.health.v1.Health, without TLS.' },
+        {
+          description:
+            'Checks the target with the gRPC health checking protocol (grpc.health.v1.Health), without TLS.',
+        },
       ),
     ),
     dns: optional(dnsShape),
-    periodSeconds: withDefault(count('How often it is asked.', { minimum: 5, maximum: 3600 }), 30),
-    timeoutSeconds: withDefault(count('How long an answer may take.', { minimum: 1, maximum: 30 }), 5),
+    periodSeconds: withDefault(
+      count('The number of seconds between checks.', { minimum: 5, maximum: 3600 }),
+      30,
+    ),
+    timeoutSeconds: withDefault(
+      count('The number of seconds after which a check times out.', { minimum: 1, maximum: 30 }),
+      5,
+    ),
     failureThreshold: withDefault(
-      count('Bad answers in a row that make it Down.', { minimum: 1, maximum: 100 }),
+      count('The number of consecutive failed checks after which the state becomes Down.', {
+        minimum: 1,
+        maximum: 100,
+      }),
       2,
     ),
     certificateDays: withDefault(
-      count('Days before the end of its certificate from which on that is told.', { maximum: 365 }),
+      count("Raises an alert when the target's TLS certificate expires within this number of days.", {
+        maximum: 365,
+      }),
       14,
     ),
     objective: optional(
-      text('The share of good answers over 30 days that it is to have, such as 99.9%.', {
-        pattern: '^[1-9][0-9](\\.[0-9]{1,4})?%$',
-      }),
+      text(
+        'The availability objective (SLO): the percentage of checks that must succeed over 30 days, such as 99.9%.',
+        {
+          pattern: '^[1-9][0-9](\\.[0-9]{1,4})?%$',
+        },
+      ),
     ),
     notify: optional(notifyShape),
   },
-  { description: 'What to ask, and how often.' },
+  { description: 'The target to check, and how often to check it.' },
 );
 
 const bucketsShape = (size: string) =>
   optional(
     list(
-      closedObject({ from: time('Its beginning.'), good: count('Good answers.'), bad: count('Bad ones.') }),
+      closedObject({
+        from: time('The start of the time bucket.'),
+        good: count('The number of successful checks.'),
+        bad: count('The number of failed checks.'),
+      }),
       size,
     ),
   );
 
 const statusShape = closedObject(
   {
-    state: optional(oneOf(['Up', 'Down'], 'What the last answers say.')),
-    since: optional(time('Since when.')),
-    message: optional(text('Why the last answer was bad.')),
-    latencyMilliseconds: optional(count('How long the last good answer took.')),
-    failures: optional(count('Bad answers in a row.')),
-    lastProbeTime: optional(time('When it was last asked, up to a minute before.')),
-    certificateEndTime: optional(time('When its certificate ends.')),
+    state: optional(
+      oneOf(['Up', 'Down'], 'Whether the target is Up or Down, according to the most recent checks.'),
+    ),
+    since: optional(time('The time at which the state last changed.')),
+    message: optional(text('The reason why the last check failed.')),
+    latencyMilliseconds: optional(count('The duration of the last successful check, in milliseconds.')),
+    failures: optional(count('The number of consecutive failed checks.')),
+    lastProbeTime: optional(
+      time(
+        'The time of the last check. It may lag by up to a minute, because the status is not written after every check.',
+      ),
+    ),
+    certificateEndTime: optional(time("The time at which the target's TLS certificate expires.")),
     history: optional(
       closedObject(
         {
-          minutes: bucketsShape('Of five minutes each.'),
-          hours: bucketsShape('Of an hour each.'),
-          days: bucketsShape('Of a day each.'),
+          minutes: bucketsShape('Check results in five-minute buckets.'),
+          hours: bucketsShape('Check results in one-hour buckets.'),
+          days: bucketsShape('Check results in one-day buckets.'),
         },
-        { description: 'How the answers were. Where nobody asked, there are none.' },
+        { description: 'The history of check results. Periods without any checks have no buckets.' },
       ),
     ),
-    observedGeneration: optional(count('The generation of the spec that was last asked for.')),
+    observedGeneration: optional(count('The generation of the spec that the last check used.')),
     notifications: optional(notificationsShape),
   },
-  { description: 'What came of it.' },
+  { description: 'The results of the checks.' },
 );
 
-const description = 'Asks a service as its clients would, and keeps how available it is.';
+const description =
+  'Periodically checks a service from the outside, as its clients would, and records its availability.';
 
 const probeShape = objectShape(
   names.Probe,
@@ -143,7 +200,7 @@ export type Probe = Static<typeof probeShape>;
 const shareColumn = (name: string, windowMs: number) => ({
   name,
   type: 'string' as const,
-  description: `Good answers of the last ${humanDuration(windowMs)}.`,
+  description: `The percentage of successful checks in the last ${humanDuration(windowMs)}.`,
   cell: ({ status }: Probe, nowMs: number) =>
     percent(availabilityIn(status.history ?? {}, windowMs, nowMs)) ?? '',
 });
@@ -155,18 +212,23 @@ export const probeKind = defineKind<Probe>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    { name: 'State', type: 'string', description: 'Up, Down, or Unknown when nobody asks.', cell: stateOf },
+    {
+      name: 'State',
+      type: 'string',
+      description: 'Up, Down, or Unknown if no check has run recently.',
+      cell: stateOf,
+    },
     {
       name: 'Since',
       type: 'string',
-      description: 'For how long it has been so.',
+      description: 'The time since the state last changed.',
       cell: ({ status: { since } }, nowMs) =>
         since === undefined ? '' : humanDuration(nowMs - Date.parse(since)),
     },
     {
       name: 'Latency',
       type: 'string',
-      description: 'How long the last good answer took.',
+      description: 'The duration of the last successful check.',
       cell: ({ status: { latencyMilliseconds: ms } }) => (ms === undefined ? '' : `${ms}ms`),
     },
     shareColumn('1h', hourMs),
@@ -175,7 +237,7 @@ export const probeKind = defineKind<Probe>({
     {
       name: 'Budget',
       type: 'string',
-      description: 'What is left of the failures that the objective allows.',
+      description: 'The remaining percentage of the error budget.',
       cell: ({ spec, status }, nowMs) => {
         const left = budgetLeft(status.history ?? {}, spec, nowMs);
         return left === undefined ? '' : `${Math.floor(left * 100)}%`;
@@ -186,7 +248,7 @@ export const probeKind = defineKind<Probe>({
       name: 'Why',
       type: 'string',
       priority: 1,
-      description: 'Why the last answer was bad.',
+      description: 'The reason why the last check failed.',
       cell: ({ status }) => status.message ?? '',
     },
   ],
@@ -198,18 +260,25 @@ function probeCauses({ spec }: Probe): Cause[] {
   const asked = [http, tcp, grpc, dns].filter((each) => each !== undefined).length;
   const problem = http && urlProblem(http.url);
   return [
-    ...(asked === 1 ? [] : [{ field: 'spec', message: 'wants one of http, tcp, grpc and dns' }]),
+    ...(asked === 1
+      ? []
+      : [{ field: 'spec', message: 'must specify exactly one of http, tcp, grpc and dns' }]),
     ...(problem ? [{ field: 'spec.http.url', message: `${JSON.stringify(http.url)} ${problem}` }] : []),
     ...(dns?.server === undefined || dnsServerOf(dns.server)
       ? []
       : [
           {
             field: 'spec.dns.server',
-            message: `${JSON.stringify(dns.server)} is no address such as 10.0.0.2 or 10.0.0.2:5353`,
+            message: `${JSON.stringify(dns.server)} is not a valid IP address with an optional port, such as 10.0.0.2 or 10.0.0.2:5353`,
           },
         ]),
     ...(timeoutSeconds > periodSeconds
-      ? [{ field: 'spec.timeoutSeconds', message: 'must not be more than periodSeconds' }]
+      ? [
+          {
+            field: 'spec.timeoutSeconds',
+            message: `must be less than or equal to periodSeconds (${periodSeconds})`,
+          },
+        ]
       : []),
     ...notifyCauses(notify, 'spec.notify'),
   ];

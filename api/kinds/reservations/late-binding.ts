@@ -1,4 +1,7 @@
-/** Tasks whose place is more than room: they are made first, and bound when the rest is found with their node. Pure. */
+/**
+ * Identifies tasks that cannot be created with `spec.nodeName` already set. They need more than capacity,
+ * such as volumes, devices or ports, and those are assigned only during binding. Pure functions.
+ */
 
 import { gpuMilli } from '../tasks/devices.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
@@ -6,14 +9,20 @@ import { taskRequests, wantsAnyPort } from '../tasks/task-request.ts';
 import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 
-/** Why it cannot be made on its node; undefined: it can. */
+/**
+ * Returns why the task must be created unbound and then bound separately, or undefined if it can be created
+ * directly on a node.
+ */
 export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | undefined {
   const { containers, initContainers = [], schedulingGates = [] } = task.spec;
-  if (schedulingGates.length > 0) return 'its scheduling gates hold it back';
-  if (reservationFor(task) !== undefined) return 'it uses a reservation, whose unit is found with its node';
-  if (claimKeysOf(task).length > 0) return 'it has volumes, which are found with its node';
-  if ((taskRequests(task.spec)[gpuMilli] ?? 0) > 0) return 'it needs devices, which are chosen with its node';
+  if (schedulingGates.length > 0) return 'the task has scheduling gates';
+  if (reservationFor(task) !== undefined)
+    return 'the task uses a reservation, and its reservation unit is chosen during binding';
+  if (claimKeysOf(task).length > 0)
+    return 'the task uses PersistentVolumeClaims, which are resolved during binding';
+  if ((taskRequests(task.spec)[gpuMilli] ?? 0) > 0)
+    return 'the task requests GPUs, which are assigned during binding';
   if ([...containers, ...initContainers].some(({ ports = [] }) => ports.some(wantsAnyPort)))
-    return 'it has ports that are allotted with its node';
+    return 'the task requests dynamic host ports, which are allocated during binding';
   return undefined;
 }

@@ -1,19 +1,23 @@
 /**
- * The words that tie reservations, their units and the tasks that use them together, and the rules of a unit's room. Free of
- * schemas: the scheduler decides and the API server binds with the same rules.
+ * Links Reservations, their units and the tasks that use them, and accounts for the capacity of a unit. A
+ * unit is a placeholder task that holds capacity on one node. The scheduler and the API server's binding both
+ * use these rules. Does not load any schema.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { reservationLabel } from '../jobs/job-labels.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 
-/** Of a unit: it waits for room, and displaces nobody for it. */
+/** Annotation on a reservation unit: the unit waits for free capacity and does not preempt other tasks. */
 export const patientAnnotation = 'gantry.dev/patient';
 
-/** Of a task: it uses what a unit has left, and gets the rest from its node. */
+/**
+ * Annotation on a task: it uses whatever capacity remains in a reservation unit, and takes the rest from the
+ * node.
+ */
 export const partlyAnnotation = 'gantry.dev/partly-reserved';
 
-/** Of a reservation: whether its room is kept, or will be. */
+/** The Reservation condition that reports whether its capacity is reserved, or will be by its start time. */
 export const acceptedCondition = 'Accepted';
 
 interface Labelled {
@@ -21,26 +25,35 @@ interface Labelled {
   spec: { reservation?: string };
 }
 
-/** `namespace/name` of the reservation whose units the task may use; a unit uses none. */
+/**
+ * Returns `namespace/name` of the Reservation whose units the task may use. Returns undefined if the task has
+ * no reservation label or is itself a unit.
+ */
 export function reservationFor({ metadata, spec }: Labelled): string | undefined {
   const name = metadata.labels?.[reservationLabel];
   return name === undefined || spec.reservation !== undefined ? undefined : `${metadata.namespace}/${name}`;
 }
 
-/** `namespace/name` of the reservation that the task is a unit of. */
+/**
+ * Returns `namespace/name` of the Reservation that the task is a unit of, or undefined if the task is not a
+ * unit.
+ */
 export function reservationOf({ metadata, spec }: Labelled): string | undefined {
   return spec.reservation === undefined ? undefined : `${metadata.namespace}/${spec.reservation}`;
 }
 
 export interface UnitRoom {
-  /** `namespace/name` of the task that keeps it. */
+  /** `namespace/name` of the placeholder task that represents the unit. */
   key: string;
   size: ResourceAmounts;
-  /** What the tasks in it take together. */
+  /** The total requests of the tasks that are bound to the unit. */
   inside: ResourceAmounts;
 }
 
-/** The units among these tasks, by key, with what those in them take. */
+/**
+ * Finds the reservation units among `tasks`, and returns the size and usage of each, keyed by
+ * `namespace/name`.
+ */
 export function unitRooms(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Map<string, UnitRoom> {
   const units = new Map<string, UnitRoom>();
   for (const { metadata, spec } of tasks) {
@@ -55,7 +68,7 @@ export function unitRooms(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Ma
   return units;
 }
 
-/** The one whose room the task uses, if it is there. */
+/** Returns the reservation unit that the task is bound to, if it is in `units`. */
 export function unitIn(
   units: ReadonlyMap<string, UnitRoom>,
   { metadata, spec }: Pick<Task, 'metadata' | 'spec'>,
@@ -63,17 +76,26 @@ export function unitIn(
   return spec.unit === undefined ? undefined : units.get(`${metadata.namespace}/${spec.unit}`);
 }
 
-/** What a task in a unit takes of the node beside the unit: a unit keeps room, not places for tasks. */
+/**
+ * Returns the resources that a task in a unit still takes from the node itself. This is only its `pods` slot,
+ * which units do not reserve.
+ */
 export function takenBesideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
 }
 
-/** Of one resource: what is left in the unit; below zero when tasks have grown beyond it. */
+/**
+ * Returns how much of one resource is free in the unit. The result is negative if its tasks were resized
+ * beyond the unit's size.
+ */
 export function leftIn({ size, inside }: UnitRoom, resource: string): number {
   return (size[resource] ?? 0) - (inside[resource] ?? 0);
 }
 
-/** What the tasks in it take beyond its size: they had room when they came, and may have grown. */
+/**
+ * Returns by how much the unit's tasks exceed its size. They fitted when they were bound, but may have been
+ * resized since.
+ */
 export function takenBeyond(unit: UnitRoom): ResourceAmounts {
   const beyond: ResourceAmounts = {};
   for (const resource in unit.inside) {
@@ -90,7 +112,10 @@ export function hasRoomFor(unit: UnitRoom, requests: ResourceAmounts): boolean {
   return true;
 }
 
-/** The one with the least left that has room, so that others stay whole; of equals the first by name. */
+/**
+ * Returns the best-fitting unit: the one with the least free capacity that still fits `requests`, which keeps
+ * other units empty. Ties are broken by name.
+ */
 export function chooseUnit(units: Iterable<UnitRoom>, requests: ResourceAmounts): UnitRoom | undefined {
   let best: UnitRoom | undefined;
   for (const unit of units)

@@ -1,4 +1,7 @@
-/** When a reservation's room is to be there: at once, from one moment to another, or at the same time of each day. Pure. */
+/**
+ * Computes and validates the time window of a Reservation. A window starts immediately, spans two timestamps,
+ * or repeats daily. Pure functions.
+ */
 import type { Cause } from '../../meta/api-error.ts';
 import { lastTime, nextTime, timeZoneProblem } from '../jobs/cron-schedule.ts';
 
@@ -8,7 +11,7 @@ export interface WindowSpec {
   timeZone?: string;
 }
 
-/** In milliseconds since the epoch; `untilMs` may be infinite. */
+/** A time interval, in milliseconds since the epoch. A missing start or end is represented as infinity. */
 export interface Window {
   fromMs: number;
   untilMs: number;
@@ -18,7 +21,10 @@ const timeOfDay = /^([01]\d|2[0-3]):([0-5]\d)$/;
 const moment = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
 const dayMs = 86_400_000;
 
-/** The one that `nowMs` is in, else the next; undefined: it is over. Windows last from `fromMs` until just before `untilMs`. */
+/**
+ * Returns the window that contains `nowMs`, or else the next one. Returns undefined if the last window has
+ * passed. A window includes `fromMs` and excludes `untilMs`.
+ */
 export function windowOf(spec: WindowSpec, nowMs: number): Window | undefined {
   if (isDaily(spec)) return dailyWindow(spec, nowMs);
   const fromMs = spec.from === undefined ? Number.NEGATIVE_INFINITY : Date.parse(spec.from);
@@ -36,7 +42,7 @@ function dailyWindow({ from = '', until = '', timeZone }: WindowSpec, nowMs: num
     Daily,
     Daily,
   ];
-  // Two days back: where the clocks change, a day has 25 hours.
+  // Search two days back, because a day can have 25 hours at a daylight saving change.
   const begunMs = lastTime(begin, { afterMs: nowMs - 2 * dayMs, untilMs: nowMs });
   const endMs = begunMs === undefined ? undefined : nextTime(end, begunMs);
   if (begunMs !== undefined && endMs !== undefined && endMs > nowMs)
@@ -66,7 +72,7 @@ export function windowCauses(spec: WindowSpec): Cause[] {
       (moment.test(value) && !Number.isNaN(Date.parse(value)))
     )
       return [];
-    const message = `${JSON.stringify(value)} is neither a time such as 2027-01-31T02:00:00Z nor one of the day such as 02:00`;
+    const message = `${JSON.stringify(value)} is not a valid timestamp (such as 2027-01-31T02:00:00Z) or time of day (such as 02:00)`;
     return [{ field: `spec.${field}`, message }];
   });
   const zone = timeZone === undefined ? undefined : timeZoneProblem(timeZone);
@@ -74,7 +80,12 @@ export function windowCauses(spec: WindowSpec): Cause[] {
   if (problems.length > 0) return problems;
   const daily = [from, until].filter((value) => value !== undefined && timeOfDay.test(value)).length;
   if (daily === 1)
-    return [{ field: 'spec.until', message: 'must be a time of the day exactly when `from` is one' }];
+    return [
+      {
+        field: 'spec.until',
+        message: 'for a daily reservation, both `from` and `until` must be times of day, such as 02:00',
+      },
+    ];
   if (from === undefined || until === undefined) return [];
   if (daily === 2 ? from === until : Date.parse(until) <= Date.parse(from))
     return [{ field: 'spec.until', message: 'must be after `from`' }];

@@ -1,6 +1,7 @@
 /**
- * Reservation: room that is kept for tasks, now or at a time, as Borg's alloc sets and YARN's reservations do. Each of its
- * units is a task that runs nothing (`spec.reservation`), placed like others; tasks with its label are bound into units.
+ * Reservation holds capacity for tasks, now or at a future time, like alloc sets in Borg and reservations in
+ * YARN. It consists of units. Each unit is a placeholder task (`spec.reservation`) that runs nothing and is
+ * scheduled like any other task. Tasks that have the reservation label are bound into these units.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -25,26 +26,40 @@ import { templateSpecFields } from '../tasks/task-spec.ts';
 import { acceptedCondition } from './reservation-units.ts';
 import { windowCauses } from './reservation-window.ts';
 
-/** Bound in one transaction of the store, as a gang's tasks are. */
+/** Units are bound in a single store transaction, like the tasks of a gang, which limits their number. */
 const maxUnits = 500;
 
 const { nodeSelector, affinity, topologySpreadConstraints, tolerations } = templateSpecFields;
 
 const reservationSpecShape = closedObject(
   {
-    count: withDefault(count('How many units of room to keep.', { minimum: 1, maximum: maxUnits }), 1),
-    resources: quantities('What each unit has, on one node, such as {cpu: 4, memory: 16Gi}.'),
+    count: withDefault(
+      count('The number of units to reserve. A unit is a block of resources on one node.', {
+        minimum: 1,
+        maximum: maxUnits,
+      }),
+      1,
+    ),
+    resources: quantities(
+      'The resources of each unit, such as {cpu: 4, memory: 16Gi}. A unit must fit on one node.',
+    ),
     from: optional(
       text(
-        'From when the room is to be there: a time such as 2027-01-31T02:00:00Z, or one of each day, such as 02:00. Default: now.',
+        'The time from which the capacity must be available: a timestamp such as 2027-01-31T02:00:00Z, or a time of day such as 02:00 for a daily reservation. Defaults to now.',
       ),
     ),
-    until: optional(text('Until when: written like `from`. Default: as long as the reservation exists.')),
+    until: optional(
+      text(
+        'The time at which the reservation ends, in the same format as `from`. If unset, it lasts until it is deleted.',
+      ),
+    ),
     timeZone: optional(
-      text('Of times of the day, by its name in the IANA database, such as Europe/Berlin. Default: UTC.'),
+      text('The IANA time zone for a daily reservation, such as Europe/Berlin. Defaults to UTC.'),
     ),
     priorityClassName: withDefault(
-      text('PriorityClass of the units: they displace what is lower when their time has come.'),
+      text(
+        'The PriorityClass of the units. When the reservation starts, they preempt tasks of lower priority if necessary.',
+      ),
       'production',
     ),
     nodeSelector,
@@ -52,23 +67,26 @@ const reservationSpecShape = closedObject(
     topologySpreadConstraints,
     tolerations,
   },
-  { description: 'The room to keep.' },
+  { description: 'The capacity to reserve, and when and where to reserve it.' },
 );
 
 const reservationStatusShape = closedObject(
   {
-    placed: withDefault(count('Units that have their room.'), 0),
-    tasks: withDefault(count('Tasks that use them.'), 0),
-    from: optional(time('When its time begins, or began.')),
-    until: optional(time('When its time ends.')),
-    earliest: optional(time('Of one that was refused: when it would fit, as far as is known.')),
+    placed: withDefault(count('The number of units that are bound to a node.'), 0),
+    tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
+    from: optional(time('The start of the current or next time window.')),
+    until: optional(time('The end of the current or next time window.')),
+    earliest: optional(
+      time('If the reservation does not fit yet, the earliest time at which it is expected to fit.'),
+    ),
     conditions: optional(conditionsShape),
     observedGeneration: optional(count('The generation of the spec that this status describes.')),
   },
-  { description: 'What has become of it.' },
+  { description: 'The most recently observed state of the reservation.' },
 );
 
-const description = 'Room that is kept for tasks with its label.';
+const description =
+  'Reserves capacity on nodes for tasks that have the label gantry.dev/reservation set to its name.';
 
 const reservationShape = objectShape(
   names.Reservation,
@@ -86,36 +104,51 @@ export const reservationKind = defineKind<Reservation>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    { name: 'Status', type: 'string', description: 'What has become of it.', cell: statusCell },
+    {
+      name: 'Status',
+      type: 'string',
+      description: 'The state of the reservation: the reason of its Accepted condition.',
+      cell: statusCell,
+    },
     {
       name: 'Units',
       type: 'string',
-      description: 'Units that have their room, of all.',
+      description: 'The number of units that are bound to a node, out of the total.',
       cell: ({ spec, status }) => `${status.placed}/${spec.count}`,
     },
     {
       name: 'Each',
       type: 'string',
-      description: 'What each unit has.',
+      description: 'The resources of each unit.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)
           .join(', '),
     },
-    { name: 'Tasks', type: 'integer', description: 'Tasks that use it.', cell: ({ status }) => status.tasks },
+    {
+      name: 'Tasks',
+      type: 'integer',
+      description: 'The number of tasks that use the reservation.',
+      cell: ({ status }) => status.tasks,
+    },
     {
       name: 'From',
       type: 'string',
-      description: 'When its time begins.',
+      description: 'The start time of the reservation.',
       cell: ({ spec }) => spec.from ?? '',
     },
-    { name: 'Until', type: 'string', description: 'When it ends.', cell: ({ spec }) => spec.until ?? '' },
+    {
+      name: 'Until',
+      type: 'string',
+      description: 'The end time of the reservation.',
+      cell: ({ spec }) => spec.until ?? '',
+    },
     ageColumn,
     {
       name: 'Why',
       type: 'string',
       priority: 1,
-      description: 'Why it is so.',
+      description: 'An explanation of the status.',
       cell: ({ status }) => conditionOf(status.conditions, acceptedCondition)?.message ?? '',
     },
   ],
@@ -125,7 +158,10 @@ export const reservationKind = defineKind<Reservation>({
   },
 });
 
-/** The reason of the condition is the word for people: Waiting, Planned, Kept, NoRoom, TooLarge, NotAllowed, Over. */
+/**
+ * Returns the STATUS column, which is the reason of the Accepted condition: Waiting, Planned, Kept, NoRoom,
+ * TooLarge, NotAllowed or Over.
+ */
 function statusCell({ status }: Reservation): string {
   return conditionOf(status.conditions, acceptedCondition)?.reason ?? 'New';
 }
@@ -134,10 +170,13 @@ function reservationCauses({ spec }: Reservation): Cause[] {
   const amounts = Object.entries(resourceAmounts(spec.resources));
   const sizes = amounts
     .filter(([, amount]) => !(amount > 0))
-    .map(([name]) => ({ field: `spec.resources.${name}`, message: 'must be more than 0' }));
+    .map(([name]) => ({ field: `spec.resources.${name}`, message: 'must be greater than 0' }));
   const gpus = amounts
     .filter(([name]) => name === gpuMilli)
-    .map(([name]) => ({ field: `spec.resources.${name}`, message: 'cannot be reserved in parts' }));
-  const none = amounts.length > 0 ? [] : [{ field: 'spec.resources', message: 'must name what to keep' }];
+    .map(([name]) => ({ field: `spec.resources.${name}`, message: 'shareable GPUs cannot be reserved' }));
+  const none =
+    amounts.length > 0
+      ? []
+      : [{ field: 'spec.resources', message: 'must specify at least one resource to reserve' }];
   return [...none, ...sizes, ...gpus, ...windowCauses(spec)];
 }

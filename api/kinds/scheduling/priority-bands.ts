@@ -1,20 +1,39 @@
-/** Borg's four bands of priorities. Apart from priority-class.ts, so that clients need not load its schema. */
+/**
+ * The four priority bands from Borg. A band is a range of priority values. Separate from priority-class.ts,
+ * so that clients need not load its schema.
+ */
 
-/** Lowest priority of each band, highest band first. (Borg, EuroSys'15 section 2.5.) */
+/** The lowest priority of each band, from the highest band to the lowest (Borg, EuroSys'15 section 2.5). */
 export const bands = [
-  { name: 'monitoring', priority: 300_000, description: 'What watches everything else.' },
-  { name: 'production', priority: 200_000, description: 'Serves users; never preempted by its own band.' },
-  { name: 'batch', priority: 100_000, description: 'Work that can wait and be restarted. The default.' },
-  { name: 'best-effort', priority: 0, description: 'Runs in what is left over.' },
+  {
+    name: 'monitoring',
+    priority: 300_000,
+    description: 'For monitoring and other infrastructure that observes the other workloads.',
+  },
+  {
+    name: 'production',
+    priority: 200_000,
+    description: 'For user-facing services. Tasks in this band never preempt each other.',
+  },
+  {
+    name: 'batch',
+    priority: 100_000,
+    description: 'For work that can wait and be restarted. This is the default class.',
+  },
+  { name: 'best-effort', priority: 0, description: 'For work that runs only on spare capacity.' },
 ] as const;
 
-/** Classes that add-ons made for Kubernetes ask for; in the highest band. */
+/** The system PriorityClasses that Kubernetes add-ons refer to. Both are in the highest band. */
 export const systemClasses = [
-  { name: 'system-node-critical', priority: 1_000_000_000, description: 'What a node cannot do without.' },
+  {
+    name: 'system-node-critical',
+    priority: 1_000_000_000,
+    description: 'For system tasks that a node needs in order to function.',
+  },
   {
     name: 'system-cluster-critical',
     priority: 999_999_000,
-    description: 'What the cluster cannot do without.',
+    description: 'For system tasks that the cluster needs in order to function.',
   },
 ] as const;
 
@@ -26,23 +45,32 @@ export function bandOf(priority: number): Band {
   return bands.find((band) => priority >= band.priority)?.name ?? 'best-effort';
 }
 
-/** Best-effort work runs on what is left over: nobody fetches a machine for it, nor keeps one. */
+/**
+ * Returns whether tasks of this priority affect cluster autoscaling. Best-effort tasks use only spare
+ * capacity, so they neither trigger a scale-up nor prevent a scale-down.
+ */
 export function isWorthMachines(priority: number): boolean {
   return bandOf(priority) !== 'best-effort';
 }
 
-/** Of the highest band 0, of each lower one more. */
+/** Returns the rank of a priority's band: 0 for the highest band, increasing for each lower band. */
 export function bandRank(priority: number): number {
   return bands.findIndex(({ name }) => name === bandOf(priority));
 }
 
-/** Whom a priority may displace: everything below this. Production never displaces production. */
+/**
+ * Returns the priority below which a task of this priority may preempt others. Production tasks never preempt
+ * other production tasks.
+ */
 export function victimLimit(priority: number): number {
   const band = bands.find(({ name }) => name === bandOf(priority));
   return band?.name === 'production' ? band.priority : priority;
 }
 
-/** How the time is shared out when all have to go within a deadline: in these parts, among the bands that are there. */
+/**
+ * When all tasks on a node must stop within a deadline, the time is divided among the bands present according
+ * to these weights.
+ */
 const partsOfTime: Readonly<Record<Band, number>> = {
   monitoring: 3,
   production: 4,
@@ -50,7 +78,10 @@ const partsOfTime: Readonly<Record<Band, number>> = {
   'best-effort': 1,
 };
 
-/** Those of the lowest band, who go first, and their share (0 to 1) of the time left; undefined when there are none. */
+/**
+ * Returns the tasks to stop first, which are those of the lowest band present, and their share (0 to 1) of
+ * the remaining time. Returns undefined if there are no tasks.
+ */
 export function firstToGo<T>(
   tasks: readonly T[],
   priorityOf: (task: T) => number,

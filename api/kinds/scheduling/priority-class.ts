@@ -1,6 +1,6 @@
 /**
- * PriorityClass (scheduling.k8s.io/v1), and Borg's four bands. A band is a range of priorities; the
- * classes of the same names exist in every cluster.
+ * PriorityClass (scheduling.k8s.io/v1). Priorities are grouped into the four bands from Borg, each a range of
+ * values. Every cluster has a built-in class named after each band.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';
@@ -18,28 +18,40 @@ const priorityClassShape = objectShape(
   {
     value: withDefault(
       Type.Integer({
-        description: 'Priority; higher goes first.',
+        description:
+          'The priority of tasks that use this class. Tasks with higher values are scheduled first.',
         minimum: -2147483648,
         maximum: 1_000_000_000,
       }),
       0,
     ),
-    globalDefault: optional(flag('Use this class where none is named.')),
-    description: optional(text('When to use it.')),
+    globalDefault: optional(
+      flag('If true, this class applies to tasks that do not specify a priorityClassName.'),
+    ),
+    description: optional(text('Guidance for users on when to use this class.')),
     preemptionPolicy: withDefault(
-      oneOf(['PreemptLowerPriority', 'Never'], 'Whether its tasks may displace others.'),
+      oneOf(
+        ['PreemptLowerPriority', 'Never'],
+        'Whether tasks of this class may preempt tasks of lower priority.',
+      ),
       'PreemptLowerPriority',
     ),
   },
-  'A name for a priority.',
+  'Maps a priority class name to an integer priority.',
 );
 
 export type PriorityClass = Static<typeof priorityClassShape>;
 
-/** Annotation of a class, `true` or `false`: whether naming it needs the verb `use`. */
+/**
+ * Annotation on a PriorityClass, `true` or `false`: whether users need the RBAC verb `use` on the class to
+ * refer to it.
+ */
 const requireUseAnnotation = 'gantry.dev/require-use';
 
-/** By default the classes of the monitoring band, which preempt production. Never the class that a task gets without naming it. */
+/**
+ * Returns whether using the class requires the RBAC verb `use`. By default, this applies to classes in the
+ * monitoring band, because they preempt production tasks. It never applies to the global default class.
+ */
 export function needsPermission({ metadata, value, globalDefault }: PriorityClass): boolean {
   if (globalDefault) return false;
   const said = metadata.annotations?.[requireUseAnnotation];
@@ -51,21 +63,23 @@ function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
   const field = `metadata.annotations[${requireUseAnnotation}]`;
   if (said === undefined || said === 'false') return [];
   if (said !== 'true') return [unsupported(field, said, ['true', 'false'])];
-  return globalDefault ? [forbidden(field, 'all users may use the global default class')] : [];
+  return globalDefault
+    ? [forbidden(field, 'cannot be "true" for the global default class, which all users must be able to use')]
+    : [];
 }
 
 export const priorityClassKind = defineKind<PriorityClass>({
   ...names.PriorityClass,
-  description: 'A name for a priority.',
+  description: 'Maps a priority class name to an integer priority.',
   schema: priorityClassShape,
   statusSubresource: false,
   columns: [
     nameColumn,
-    { name: 'Value', type: 'integer', description: 'Priority.', cell: ({ value }) => value },
+    { name: 'Value', type: 'integer', description: 'The priority value.', cell: ({ value }) => value },
     {
       name: 'Global-Default',
       type: 'boolean',
-      description: 'Used where none is named.',
+      description: 'Whether the class applies to tasks that do not specify one.',
       cell: ({ globalDefault }) => globalDefault ?? false,
     },
     ageColumn,
@@ -73,7 +87,7 @@ export const priorityClassKind = defineKind<PriorityClass>({
       name: 'Band',
       type: 'string',
       priority: 1,
-      description: 'Borg band of the priority.',
+      description: 'The priority band that the value falls into.',
       cell: ({ value }) => bandOf(value),
     },
   ],

@@ -1,8 +1,9 @@
 /**
- * Queue: what jobs that name it in `spec.queue` may use together. What is guaranteed to a queue is always there for it:
- * others may borrow it while it is idle, and give it back when it is wanted. The limit holds whatever is idle.
+ * Queue sets a shared resource quota for the jobs that name it in `spec.queue`. Its guaranteed resources are
+ * always available to it: other queues may borrow them while they are idle, and must give them back on
+ * demand. Its limit applies no matter how much capacity is idle.
  *
- * A queue that is deleted lets nobody in any more, and goes when none of its jobs has tasks.
+ * A deleted queue admits no more tasks, and is removed once none of its jobs has tasks.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -17,32 +18,43 @@ const queueSpecShape = closedObject(
   {
     guaranteed: withDefault(
       quantities(
-        'What its jobs can always have, such as cpu: "8". Together with that of all other queues, it is what there is to share.',
+        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The guarantees of all queues add up to the total capacity that the queues share.',
       ),
       {},
     ),
-    limit: withDefault(quantities('The most its jobs can have. Default: no limit.'), {}),
+    limit: withDefault(
+      quantities(
+        'The maximum resources that the jobs in this queue may use together. If unset, there is no limit.',
+      ),
+      {},
+    ),
     weight: withDefault(
-      count('Its share, beside other queues, of what is guaranteed and idle.', { minimum: 1, maximum: 1000 }),
+      count(
+        "The weight of this queue, relative to other queues, when borrowing resources that other queues' guarantees leave idle.",
+        { minimum: 1, maximum: 1000 },
+      ),
       1,
     ),
   },
-  { description: 'What its jobs may use.' },
+  { description: 'The resource guarantee, limit and weight of the queue.' },
 );
 
 const queueStatusShape = closedObject(
   {
-    used: withDefault(quantities('What its jobs have, or are allowed to take.'), {}),
-    admitted: withDefault(count('Tasks its jobs may have.'), 0),
-    waiting: withDefault(count('Tasks its jobs want beside them.'), 0),
+    used: withDefault(quantities('The total resources of the tasks that the queue has admitted.'), {}),
+    admitted: withDefault(count('The number of admitted tasks.'), 0),
+    waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
     turn: optional(
-      count('Counts what was decided about its jobs: who decides on an older state than the last one fails.'),
+      count(
+        'A counter that increases with each admission decision. It makes a decision that is based on outdated state fail with a conflict.',
+      ),
     ),
   },
-  { description: 'What its jobs use, as last decided by the queue controller.' },
+  { description: 'The usage of the queue, as last computed by the queue controller.' },
 );
 
-const description = 'What jobs that name it may use together.';
+const description =
+  'A shared resource quota for a group of jobs, with a guarantee, a limit, and borrowing of idle capacity from other queues.';
 
 const queueShape = objectShape(
   names.Queue,
@@ -62,31 +74,31 @@ export const queueKind = defineKind<Queue>({
     {
       name: 'Used',
       type: 'string',
-      description: 'What its jobs have.',
+      description: 'The resources that the jobs in the queue use.',
       cell: (queue) => textOf(queue.status.used),
     },
     {
       name: 'Guaranteed',
       type: 'string',
-      description: 'What they can always have.',
+      description: 'The resources that are guaranteed to the queue.',
       cell: ({ spec }) => textOf(spec.guaranteed),
     },
     {
       name: 'Limit',
       type: 'string',
-      description: 'The most they can have.',
+      description: 'The maximum resources that the queue may use.',
       cell: ({ spec }) => textOf(spec.limit),
     },
     {
       name: 'Tasks',
       type: 'integer',
-      description: 'Tasks its jobs may have.',
+      description: 'The number of admitted tasks.',
       cell: ({ status }) => status.admitted,
     },
     {
       name: 'Waiting',
       type: 'integer',
-      description: 'Tasks they want beside them.',
+      description: 'The number of tasks that are waiting for admission.',
       cell: ({ status }) => status.waiting,
     },
     ageColumn,
@@ -94,7 +106,7 @@ export const queueKind = defineKind<Queue>({
       name: 'Weight',
       type: 'integer',
       priority: 1,
-      description: 'Its share of what is idle.',
+      description: 'The weight of the queue when borrowing idle resources.',
       cell: ({ spec }) => spec.weight,
     },
   ],
@@ -116,9 +128,12 @@ function queueCauses({ spec }: Queue): Cause[] {
   const negative = (field: 'guaranteed' | 'limit', amounts: typeof limit): Cause[] =>
     Object.entries(amounts)
       .filter(([, amount]) => amount < 0)
-      .map(([name]) => ({ field: `spec.${field}.${name}`, message: 'must not be negative' }));
+      .map(([name]) => ({ field: `spec.${field}.${name}`, message: 'must be greater than or equal to 0' }));
   const above = Object.entries(guaranteed)
     .filter(([name, amount]) => amount > (limit[name] ?? Number.POSITIVE_INFINITY))
-    .map(([name]) => ({ field: `spec.guaranteed.${name}`, message: 'must not be more than the limit' }));
+    .map(([name]) => ({
+      field: `spec.guaranteed.${name}`,
+      message: `must be less than or equal to spec.limit.${name}`,
+    }));
   return [...negative('guaranteed', guaranteed), ...negative('limit', limit), ...above];
 }

@@ -1,8 +1,11 @@
 /**
- * Lent room: cpu and memory that tasks of the higher bands reserve and do not use, for tasks of the lower ones until
- * the owner wants it back (Borg, EuroSys'15 section 5.5). It is counted apart from the node's own room, under names
- * that no resource of a user can have, so that neither ever eats into the other. Free of schemas: the scheduler
- * decides and the API server binds with the same numbers.
+ * Accounting for overcommit. Reclaimed resources are cpu and memory that tasks of the higher priority bands
+ * request but do not use. Tasks of the lower bands may borrow them until the owner needs them back (Borg,
+ * EuroSys'15 section 5.5).
+ *
+ * They are counted separately from the node's allocatable resources, under names that are invalid for
+ * user-defined resources, so that the two are never mixed. The scheduler and the API server's binding use the
+ * same numbers. Does not load any schema.
  */
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';
@@ -11,11 +14,14 @@ import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 import { bandOf } from './priority-bands.ts';
 
-/** What can be lent, and what it is called then. */
+/** The resources that can be reclaimed, and the names under which the reclaimed amounts are counted. */
 export const lentNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
 const lendable = Object.keys(lentNames) as (keyof typeof lentNames)[];
 
-/** What a task on lent room takes of its node: everything else has to be the node's own. */
+/**
+ * Returns the requests of a task that runs on reclaimed resources: cpu and memory move to their reclaimed
+ * names. All other resources still come from the node's allocatable amounts.
+ */
 export function asLent(requests: ResourceAmounts): ResourceAmounts {
   const taken = { ...requests };
   for (const name of lendable) {
@@ -26,7 +32,10 @@ export function asLent(requests: ResourceAmounts): ResourceAmounts {
   return taken;
 }
 
-/** All room of a node: its own as tasks may have it, and what its agent says can be lent. */
+/**
+ * Returns the total schedulable capacity of a node: its allocatable resources, plus the reclaimable resources
+ * that its agent reports.
+ */
 export function roomOf(status: Pick<NodeStatus, 'allocatable' | 'devices' | 'reclaimable'>): ResourceAmounts {
   const room = allocatableOf(status);
   if (!status.reclaimable) return room;
@@ -35,13 +44,19 @@ export function roomOf(status: Pick<NodeStatus, 'allocatable' | 'devices' | 'rec
   return room;
 }
 
-/** Tasks of the higher bands have what they request for themselves, always. */
+/**
+ * Returns whether the task is in the production or monitoring band. Such tasks always get dedicated capacity
+ * and never run on reclaimed resources.
+ */
 export function ownsItsRoom({ priority = 0 }: { priority?: number }): boolean {
   const band = bandOf(priority);
   return band === 'production' || band === 'monitoring';
 }
 
-/** Who has no job is not started again, and borrows only if it says so. */
+/**
+ * Returns whether the task may run on reclaimed resources. A task without a job would not be restarted after
+ * an eviction, so it must opt in with `lentRoom: Allowed`.
+ */
 export function mayBorrow(task: {
   priority?: number;
   job?: string;
@@ -51,13 +66,19 @@ export function mayBorrow(task: {
   return lentRoom === 'Allowed' && !ownsItsRoom(task);
 }
 
-/** What the task requests, by the names of roomOf. */
+/**
+ * Returns the task's requests. If the task runs on reclaimed resources, cpu and memory appear under their
+ * reclaimed names.
+ */
 export function requestedRoom({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
   const requests = taskRequests(spec);
   return spec.lent ? asLent(requests) : requests;
 }
 
-/** What of cpu and memory is taken is expected to be used, as the node's agent says. */
+/**
+ * Returns the expected cpu and memory usage of a node: the allocated amounts `taken`, minus what its agent
+ * reports as reclaimable.
+ */
 export function expectedUseOf(taken: ResourceAmounts, { reclaimable }: NodeStatus): ResourceAmounts {
   const idle = resourceAmounts(reclaimable);
   const expected = lendable.map((name) => [name, Math.max(0, (taken[name] ?? 0) - (idle[name] ?? 0))]);
