@@ -27,7 +27,7 @@ export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 
 /**
  * Annotation on a job with `spec.update.follow: settings`: the versions of its ConfigMaps and Secrets that it
- * last rolled out, in the format of task-settings.ts.
+ * last rolled out, in the format of config-pins.ts.
  */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 

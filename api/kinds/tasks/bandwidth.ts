@@ -1,27 +1,31 @@
 /**
- * Bandwidth as a resource. Requests are set aside on the node like any other; limits hold in each direction by itself: in
- * and out, read and written. Free of schemas, so that agents need not load them.
+ * Network and disk bandwidth as resources. Requests are allocated on the node like any other resource. Limits
+ * apply to each direction separately: ingress and egress, or reads and writes. Does not load any schema, so
+ * that node agents can use it cheaply.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { isQuantity, parseQuantity, resourceAmounts, wholeUnits } from '../../meta/quantity.ts';
 import type { Container, InitContainer } from './task-container.ts';
 import { type NetworkChoice, taskRequests } from './task-request.ts';
 
-/** In bits a second, as links are sold. */
+/** The resource name for network bandwidth, in bits per second. */
 export const networkBandwidth = 'gantry.dev/network-bandwidth';
-/** In bytes a second, as disks are. */
+/** The resource name for disk bandwidth, in bytes per second. */
 export const diskBandwidth = 'gantry.dev/disk-bandwidth';
 
-/** Kubernetes' limits of a Pod's network, in bits a second; they set nothing aside. */
+/**
+ * The Kubernetes annotations that limit a Pod's network bandwidth, in bits per second. They do not reserve
+ * any bandwidth.
+ */
 export const rateAnnotations = {
   ingress: 'kubernetes.io/ingress-bandwidth',
   egress: 'kubernetes.io/egress-bandwidth',
 } as const;
 
-/** Bits a second to the task and from it; absent: as much as there is. */
+/** A task's ingress and egress limits, in bits per second. An unset direction is unlimited. */
 export type NetworkRates = Partial<Record<keyof typeof rateAnnotations, number>>;
 
-/** Kubernetes' bounds: what is outside was meant in another unit. */
+/** The range of rates that Kubernetes accepts. A value outside it was probably given in the wrong unit. */
 const [least, most] = ['1k', '1P'].map(wholeUnits) as [number, number];
 
 interface Parts extends NetworkChoice {
@@ -34,14 +38,14 @@ interface Limited {
   spec: Parts;
 }
 
-/** What is wrong with the limit; undefined: nothing. */
+/** Returns why `amount` is not a valid bandwidth limit, or undefined if it is valid. */
 export function rateProblem(amount: string): string | undefined {
   if (!isQuantity(amount)) return 'must be a quantity, such as 10M';
   const rate = parseQuantity(amount).nano / 1_000_000_000n;
-  return rate >= least && rate <= most ? undefined : 'must be from 1k to 1P';
+  return rate >= least && rate <= most ? undefined : 'must be between 1k and 1P';
 }
 
-/** Of all containers' limits. */
+/** Validates the network and disk bandwidth limits of all containers. */
 export function bandwidthCauses({ containers, initContainers = [] }: Parts, path: string): Cause[] {
   const causesOf = (list: readonly Container[], field: string): Cause[] =>
     list.flatMap(({ resources: { limits = {} } }, index) =>
@@ -56,8 +60,9 @@ export function bandwidthCauses({ containers, initContainers = [] }: Parts, path
 }
 
 /**
- * Containers of a task share its interface: what they may use together, each direction by itself. An annotation that says
- * less counts. Throws ApiError BadRequest for one that is no rate.
+ * Returns a task's network limit for each direction. Containers share the task's interface, so their limits
+ * are added up. A bandwidth annotation takes precedence if it is lower. Throws a BadRequest ApiError if an
+ * annotation is not a valid quantity.
  */
 export function networkRates({ metadata: { annotations = {} }, spec }: Limited): NetworkRates {
   const all = [...spec.containers, ...(spec.initContainers ?? [])];
@@ -84,13 +89,16 @@ function limitOfAll({ containers, initContainers = [] }: Parts): number | undefi
   return sum[networkBandwidth];
 }
 
-/** Bytes a second that the container may read, and may write; undefined: as much as there is. */
+/**
+ * Returns the container's disk limit in bytes per second, which applies to reads and writes separately.
+ * Returns undefined if there is no limit.
+ */
 export function diskRate({ resources: { limits = {} } }: Pick<Container, 'resources'>): number | undefined {
   const amount = limits[diskBandwidth];
   return amount === undefined ? undefined : resourceAmounts({ [diskBandwidth]: amount })[diskBandwidth];
 }
 
-/** Of limits that nothing enforces where the task runs. */
+/** Warns about network bandwidth limits that cannot be enforced because the task uses host networking. */
 export function bandwidthWarnings(
   { containers, hostNetwork = true }: Pick<Parts, 'containers' | 'hostNetwork'>,
   path: string,
@@ -100,12 +108,15 @@ export function bandwidthWarnings(
     resources.limits?.[networkBandwidth] === undefined
       ? []
       : [
-          `${path}.containers[${index}].resources.limits[${networkBandwidth}]: is set aside and not enforced: the task shares the network of its node (hostNetwork: false gives it one of its own)`,
+          `${path}.containers[${index}].resources.limits[${networkBandwidth}]: the bandwidth is reserved but the limit is not enforced, because the task uses host networking; set hostNetwork: false to enforce it`,
         ],
   );
 }
 
-/** Of rates that nothing can keep. */
+/**
+ * Warns about bandwidth annotations that are invalid, or that cannot be enforced because the task uses host
+ * networking.
+ */
 export function rateWarnings(
   annotations: Record<string, string> = {},
   path: string,
@@ -115,8 +126,7 @@ export function rateWarnings(
     const said = annotations[name];
     if (said === undefined) return [];
     const problem =
-      rateProblem(said) ??
-      (hostNetwork ? 'has no effect: the task shares the network of its node' : undefined);
+      rateProblem(said) ?? (hostNetwork ? 'has no effect because the task uses host networking' : undefined);
     return problem === undefined ? [] : [`${path}.annotations[${name}]: ${problem}`];
   });
 }

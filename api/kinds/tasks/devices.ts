@@ -1,9 +1,9 @@
 /**
- * Devices that can be shared: the GPUs of a node, each a thousand thousandths. Free of schemas, so that the
- * scheduler decides and the API server binds with the same choice.
+ * Allocation of shareable devices: a node's GPUs, each divided into 1000 milli-GPUs. The scheduler and the
+ * API server's binding both use this file, so they choose the same devices. Does not load any schema.
  *
- * A task asks for `gantry.dev/gpu-milli`: less than 1000 is a part of one device, which it shares; 1000 or a
- * multiple are as many whole devices, to itself.
+ * A task requests `gantry.dev/gpu-milli`. Less than 1000 is a fraction of one shared GPU. A multiple of 1000
+ * is that many whole GPUs, used exclusively.
  */
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';
@@ -11,10 +11,13 @@ import type { NodeStatus } from '../nodes/node.ts';
 export const gpuMilli = 'gantry.dev/gpu-milli';
 export const wholeDevice = 1000;
 
-/** Thousandths by the name of the device. */
+/** The milli-GPUs allocated on each device, keyed by device name. */
 export type DeviceShares = Readonly<Record<string, number>>;
 
-/** What tasks may have of a node: as its agent reports it, and all of its devices. */
+/**
+ * Returns a node's allocatable resources as reported by its agent, with `gantry.dev/gpu-milli` computed from
+ * its devices.
+ */
 export function allocatableOf({
   allocatable,
   devices = [],
@@ -26,8 +29,9 @@ export function allocatableOf({
 }
 
 /**
- * The devices a task gets of those with so much free, by their position: for a part the one with least left
- * over, whole ones from the first. Undefined when they would not do.
+ * Chooses the devices for a request of `milli`, given the free milli-GPUs of each device, and returns their
+ * indexes. A fractional request gets the best-fitting device, and a request for whole GPUs gets the first
+ * unused ones. Returns undefined if the request does not fit.
  */
 export function chooseDevices(free: readonly number[], milli: number): number[] | undefined {
   if (milli < wholeDevice) {
@@ -42,12 +46,15 @@ export function chooseDevices(free: readonly number[], milli: number): number[] 
   return whole.length * wholeDevice === milli ? whole : undefined;
 }
 
-/** The share of each chosen device. */
+/** Returns the milli-GPUs that the request takes on each chosen device. */
 export function sharesOf(names: readonly string[], chosen: readonly number[], milli: number): DeviceShares {
   return Object.fromEntries(chosen.map((at) => [names[at] ?? '', Math.min(milli, wholeDevice)]));
 }
 
-/** By position in `names`: what the shares leave, at least nothing. Shares of devices that are gone count nowhere. */
+/**
+ * Returns the free milli-GPUs of each device in `names`, never less than zero. Allocations on devices that no
+ * longer exist are ignored.
+ */
 export function freeOf(names: readonly string[], shares: Iterable<DeviceShares>): number[] {
   const used: Record<string, number> = {};
   for (const one of shares) for (const name in one) used[name] = (used[name] ?? 0) + one[name]!;

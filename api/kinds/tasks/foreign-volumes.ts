@@ -1,4 +1,4 @@
-/** Volumes of Kubernetes that nodes cannot mount, by the field that describes them. */
+/** The Kubernetes volume types that Gantry's nodes cannot mount, by their field name in a volume. */
 export const foreignVolumeSources = [
   'awsElasticBlockStore',
   'azureDisk',

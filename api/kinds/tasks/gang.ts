@@ -1,30 +1,41 @@
-/** A gang: tasks of one job that are placed together or not at all. Part of Job, and of each of its tasks. */
+/**
+ * Schema and validation for gang scheduling. A gang is a group of tasks of one job that are scheduled all
+ * together or not at all. The field appears in the Job and in each of its tasks.
+ */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { closedObject, count, optional, text } from '../shapes.ts';
 
-/** They are bound in one transaction of the store, which takes so many. */
+/** A gang is bound in a single store transaction, which can hold at most this many tasks. */
 const maxMinMember = 500;
 
 export const gangShape = closedObject(
   {
-    minMember: count('So many tasks are placed at once, or none; more of them as there is room.', {
-      minimum: 1,
-      maximum: maxMinMember,
-    }),
+    minMember: count(
+      'The minimum number of tasks that must be scheduled together. If fewer fit, none are scheduled. Further tasks are scheduled as capacity allows.',
+      {
+        minimum: 1,
+        maximum: maxMinMember,
+      },
+    ),
     topologyKey: optional(
       text(
-        'Label of nodes: all tasks that are placed at once go to nodes of one value. Default: near each other where that is possible.',
+        'A node label. All tasks that are scheduled together are placed on nodes with the same value of this label. If unset, they are placed close together where possible.',
       ),
     ),
   },
-  { description: 'All or nothing: tasks that are of no use without each other.' },
+  {
+    description: 'Gang scheduling: all-or-nothing placement for tasks that can only make progress together.',
+  },
 );
 
 export type Gang = Static<typeof gangShape>;
 
-/** `atOnce`: how many tasks of the job may be there at the same time. */
+/**
+ * Validates a job's gang settings. `atOnce` is the maximum number of the job's tasks that can run
+ * concurrently.
+ */
 export function gangCauses(gang: Gang | undefined, atOnce: number): Cause[] {
   if (!gang) return [];
   const { minMember, topologyKey } = gang;
@@ -32,7 +43,7 @@ export function gangCauses(gang: Gang | undefined, atOnce: number): Cause[] {
   if (minMember > atOnce)
     causes.push({
       field: 'spec.gang.minMember',
-      message: `must not exceed ${atOnce}, the tasks that may be there at once: none would ever start`,
+      message: `must be less than or equal to the number of tasks that may run concurrently (${atOnce}); otherwise the gang could never start`,
     });
   const problem = topologyKey === undefined ? undefined : qualifiedNameError(topologyKey);
   if (problem) causes.push({ field: 'spec.gang.topologyKey', message: problem });

@@ -1,19 +1,20 @@
 /**
- * Names of images, as Docker reads them. The spellings of one image have one normal form, the shortest:
- * `docker.io/library/busybox:latest`, `busybox:latest` and `busybox` are all `busybox:latest`; of a tag and a digest, the
- * digest counts. Whoever compares names of images compares their normal forms.
+ * Parses and normalizes container image references by Docker's rules. Each image has one normal form, the
+ * shortest with an explicit tag or digest: `docker.io/library/busybox:latest`, `busybox:latest` and `busybox`
+ * all become `busybox:latest`. If a reference has both a tag and a digest, the digest wins. Always compare
+ * references in their normal form.
  */
 
-/** Where names without a registry come from. */
+/** The registry for image references that do not name one. */
 export const defaultRegistry = 'docker.io';
 
-/** An image's name in its parts. */
+/** A parsed image reference. */
 export interface ImageName {
-  /** `host[:port]`. */
+  /** The registry, as `host[:port]`. */
   registry: string;
-  /** Path in the registry: `team/app`. */
+  /** The repository path within the registry, such as `team/app`. */
   repository: string;
-  /** Absent when a digest says which image is meant. */
+  /** Unset if the reference has a digest. */
   tag?: string;
   digest?: string;
 }
@@ -28,7 +29,10 @@ const pathGrammar = new RegExp(
 );
 const maxRepositoryLength = 255;
 
-/** Undefined when `text` is no image reference at all; such a text must never reach a tool. */
+/**
+ * Parses an image reference. Returns undefined if `text` is invalid; such text must never be passed to an
+ * external tool.
+ */
 export function parseReference(text: string): ImageName | undefined {
   const first = text.slice(0, Math.max(0, text.indexOf('/')));
   const hasHost = isHost(first);
@@ -44,7 +48,7 @@ export function parseReference(text: string): ImageName | undefined {
   };
 }
 
-/** The normal form; undefined as above. */
+/** Returns the normal form of an image reference, or undefined if it is invalid. */
 export function normalReference(text: string): string | undefined {
   const name = parseReference(text);
   return name && normalText(name);
@@ -54,17 +58,20 @@ export function normalText(name: ImageName): string {
   return name.digest === undefined ? `${shortName(name)}:${name.tag}` : pinned(name, name.digest);
 }
 
-/** The image of a name's repository that has this digest, in its normal form. */
+/** Returns the normalized reference to the image with this digest in the repository of `name`. */
 export function pinned(name: ImageName, digest: string): string {
   return `${shortName(name)}@${digest}`;
 }
 
-/** `host[:port]`, as it may stand in front of a name. */
+/** Returns whether `text` is a valid registry address of the form `host[:port]`. */
 export function isRegistryHost(text: string): boolean {
   return hostGrammar.test(text);
 }
 
-/** The first component is a registry if it could be no other path. */
+/**
+ * Returns whether the first component of a reference names a registry: it is `localhost`, or contains a dot,
+ * a colon or an uppercase letter.
+ */
 function isHost(first: string): boolean {
   return /[.:A-Z]/.test(first) || first === 'localhost';
 }

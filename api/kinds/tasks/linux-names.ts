@@ -1,6 +1,6 @@
-/** Capabilities and signals, in the ways that people and images write them. */
+/** Normalizes the various spellings of Linux capabilities and signals that appear in manifests and images. */
 
-/** The kernel's capabilities by name, without the prefix CAP_, in the order of their numbers. */
+/** The Linux capabilities, without the CAP_ prefix, ordered by capability number. */
 export const capabilityNames: readonly string[] = (
   'CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE NET_BIND_SERVICE ' +
   'NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO SYS_CHROOT SYS_PTRACE SYS_PACCT ' +
@@ -8,23 +8,32 @@ export const capabilityNames: readonly string[] = (
   'SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMON BPF CHECKPOINT_RESTORE'
 ).split(' ');
 
-/** Stands for all of them. */
+/** The wildcard that means every capability. */
 export const allCapabilities = 'ALL';
 
-/** As written in the list above: people also write `all`, `CAP_NET_RAW` and `net_raw`. */
+/**
+ * Normalizes a capability name to uppercase without the CAP_ prefix. Users also write `all`, `CAP_NET_RAW`
+ * and `net_raw`.
+ */
 export function capabilityName(written: string): string {
   return written.toUpperCase().replace(/^CAP_/, '');
 }
 
-/** Signals that every Linux calls the same; with the numbers of some of them, which images write as well. */
+/** The signal names that are common to all Linux systems. Images may also specify a signal by number. */
 const signalNames =
   'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS'.split(
     ' ',
   );
-/** Real-time signals have numbers only. glibc keeps the first two for itself. */
+/**
+ * The range of real-time signals, which have only numbers. It starts at 34 because glibc reserves the first
+ * two.
+ */
 const [firstRealTime, lastRealTime] = [34, 64];
 
-/** `SIGQUIT`, `quit`, `3` or `SIGRTMIN+3` as `QUIT`, `3` and `37`; undefined when there is no such signal. */
+/**
+ * Normalizes a signal: `SIGQUIT` and `quit` become `QUIT`, `3` stays `3`, and `SIGRTMIN+3` becomes `37`.
+ * Returns undefined for an unknown signal.
+ */
 export function stopSignal(text: string): string | undefined {
   const word = text.trim().toUpperCase().replace(/^SIG/, '');
   if (signalNames.includes(word)) return word;
@@ -32,7 +41,7 @@ export function stopSignal(text: string): string | undefined {
   return number >= 1 && number <= lastRealTime ? `${number}` : undefined;
 }
 
-/** NaN for what is none. */
+/** Parses a signal number, or an offset from RTMIN or RTMAX. Returns NaN for anything else. */
 function numberOf(word: string): number {
   const [, edge, distance = '0'] = /^(RTMIN|RTMAX)(?:[+-](\d+))?$/.exec(word) ?? [];
   if (edge === 'RTMIN') return firstRealTime + Number(distance);

@@ -1,50 +1,73 @@
-/** What a task shows of itself, and whom it trusts, as sources of projected volumes. */
+/**
+ * Schemas for the credential sources of a projected volume: service account tokens, pod certificates and CA
+ * bundles.
+ */
 import { closedObject, count, flag, optional, text, withDefault } from '../shapes.ts';
 
 export const credentialFields = {
   serviceAccountToken: optional(
     closedObject(
       {
-        path: text('Relative path of the file.'),
-        audience: optional(text('Whom it is for; default is the API server.')),
+        path: text('The path of the token file, relative to the mount point.'),
+        audience: optional(text('The intended audience of the token. Defaults to the API server.')),
         expirationSeconds: withDefault(
-          count('How long it is good; it is replaced long before.', {
-            minimum: 600,
-            maximum: 365 * 24 * 3600,
-          }),
+          count(
+            'The lifetime of the token in seconds. The node agent rotates the token well before it expires.',
+            {
+              minimum: 600,
+              maximum: 365 * 24 * 3600,
+            },
+          ),
           3600,
         ),
       },
-      { description: "A token of the task's service account, good as long as the task is there." },
+      {
+        description:
+          "Projects a token for the task's service account. The token becomes invalid when the task is deleted.",
+      },
     ),
   ),
   podCertificate: optional(
     closedObject(
       {
-        signerName: text('Who signs: gantry.dev/service.'),
-        keyType: withDefault(text('Of the key, which is made on the node: ECDSAP256.'), 'ECDSAP256'),
+        signerName: text('The signer that issues the certificate. Only gantry.dev/service is supported.'),
+        keyType: withDefault(
+          text('The type of the private key, which is generated on the node. Only ECDSAP256 is supported.'),
+          'ECDSAP256',
+        ),
         maxExpirationSeconds: withDefault(
-          count('How long it is good at most; it is replaced long before.', {
-            minimum: 3600,
-            maximum: 91 * 24 * 3600,
-          }),
+          count(
+            'The maximum lifetime of the certificate in seconds. The node agent rotates the certificate well before it expires.',
+            {
+              minimum: 3600,
+              maximum: 91 * 24 * 3600,
+            },
+          ),
           24 * 3600,
         ),
-        credentialBundlePath: optional(text('File with the key, then the certificate and those above it.')),
-        keyPath: optional(text('File with the key alone.')),
-        certificateChainPath: optional(text('File with the certificate and those above it.')),
+        credentialBundlePath: optional(
+          text(
+            'The relative path of a file that contains the private key followed by the certificate chain.',
+          ),
+        ),
+        keyPath: optional(text('The relative path of a file that contains only the private key.')),
+        certificateChainPath: optional(
+          text('The relative path of a file that contains only the certificate chain.'),
+        ),
       },
-      { description: 'A certificate by which other tasks know this one.' },
+      { description: 'Projects a private key and a certificate that identify this task to other tasks.' },
     ),
   ),
   clusterTrustBundle: optional(
     closedObject(
       {
-        signerName: optional(text('Whose certificates are to be trusted: gantry.dev/service.')),
-        path: text('Relative path of the file.'),
-        optional: optional(flag('Whether the task runs without it.')),
+        signerName: optional(
+          text('The signer whose CA certificates are projected. Only gantry.dev/service is supported.'),
+        ),
+        path: text('The path of the CA bundle file, relative to the mount point.'),
+        optional: optional(flag('If true, the task starts even if the CA bundle is not available.')),
       },
-      { description: 'The certificate of an authority.' },
+      { description: 'Projects the CA certificates of a signer into a file.' },
     ),
   ),
 };
@@ -55,7 +78,7 @@ interface CertificatePaths {
   certificateChainPath?: string | undefined;
 }
 
-/** By field; those that are wanted. */
+/** Returns the files that a podCertificate source requests, as pairs of field name and path. */
 export function certificateFiles(source: CertificatePaths): [field: string, path: string][] {
   const { credentialBundlePath, keyPath, certificateChainPath } = source;
   return Object.entries({ credentialBundlePath, keyPath, certificateChainPath }).flatMap(

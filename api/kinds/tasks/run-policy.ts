@@ -1,8 +1,10 @@
 /**
- * What a lost node means for a task. Job's field, carried into each of its tasks.
+ * The run policy decides what happens to a task whose node becomes unreachable. It is set on the Job and
+ * copied to each task.
  *
- *   AtLeastOnce  it is replaced; until the node is back, two may run
- *   AtMostOnce   its node ends it when its lease cannot be renewed; only after that it is replaced
+ * - AtLeastOnce: the task is replaced. Two copies may run until the node reconnects.
+ * - AtMostOnce: the node terminates the task when it cannot renew its lease, and the task is replaced only
+ *   after that.
  */
 import { oneOf } from '../shapes.ts';
 
@@ -10,5 +12,5 @@ export const runPolicies = ['AtLeastOnce', 'AtMostOnce'] as const;
 
 export const runPolicyShape = oneOf(
   runPolicies,
-  'AtMostOnce: never two live copies of a task. A node that cannot renew its lease ends it, and it is replaced only after that. GANTRY_TASK_ATTEMPT is its fencing token.',
+  'What happens to a task whose node becomes unreachable. AtLeastOnce: the task is replaced, and two copies may run until the node reconnects. AtMostOnce: two copies never run at the same time. A node that cannot renew its lease terminates the task, which is replaced only after that. The task can use GANTRY_TASK_ATTEMPT as a fencing token.',
 );

@@ -1,4 +1,7 @@
-/** As whom containers run, and what they may: `securityContext` of a task and of its containers, in Kubernetes' fields. */
+/**
+ * Schemas and validation for the `securityContext` of a task and of its containers, with the same fields as
+ * in Kubernetes.
+ */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { choice, closedObject, count, flag, oneOf, optional, text } from '../shapes.ts';
@@ -8,46 +11,59 @@ const seccompShape = closedObject(
   {
     type: oneOf(
       ['RuntimeDefault', 'Unconfined', 'Localhost'],
-      "The node's own profile (also the default), none, or a file of the node.",
+      "The type of profile. RuntimeDefault: the node's built-in profile, which also applies if no profile is set. Unconfined: no filtering. Localhost: a profile file on the node.",
     ),
-    localhostProfile: optional(text("With Localhost: path below the node's profile directory.")),
+    localhostProfile: optional(
+      text(
+        "The path of the profile, relative to the node's seccomp profile directory. Required if type is Localhost.",
+      ),
+    ),
   },
-  { description: 'Which system calls may be made.' },
+  { description: 'The seccomp profile, which restricts the system calls that a container may make.' },
 );
 
 const userFields = {
   runAsUser: optional(
-    count("User id of the process; default is the image's user, or root inside the container."),
+    count(
+      'The UID to run the container process as. Defaults to the user of the image, or to root inside the container.',
+    ),
   ),
-  runAsGroup: optional(count('Group id of the process.')),
-  runAsNonRoot: optional(choice('Refuse to start as user 0.')),
+  runAsGroup: optional(count('The GID to run the container process as.')),
+  runAsNonRoot: optional(choice('If true, a container that would run as UID 0 (root) fails to start.')),
   seccompProfile: optional(seccompShape),
 };
 
 export const taskSecurityShape = closedObject(
   {
     ...userFields,
-    fsGroup: optional(count('Group that owns the files of the volumes, and that every process is in.')),
+    fsGroup: optional(
+      count(
+        "The GID that owns the files in the task's volumes. It is added as a supplemental group to every container process.",
+      ),
+    ),
     fsGroupChangePolicy: optional(
       oneOf(
         ['Always', 'OnRootMismatch'],
-        'Whether the group of all files of a volume is set with every task, or only when its top directory has another.',
+        "When to change the group of all files in a volume to fsGroup: each time a task mounts it (Always), or only if the volume's root directory has a different group (OnRootMismatch).",
       ),
     ),
     supplementalGroups: optional(
       Type.Array(Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 }), {
         maxItems: 64,
-        description: 'More groups of every process.',
+        description: 'Additional GIDs for every container process.',
       }),
     ),
     supplementalGroupsPolicy: optional(
       oneOf(
         ['Merge', 'Strict'],
-        "Whether processes are also in the groups that the image's /etc/group puts their user in.",
+        "Whether processes also get the groups that their user has in the image's /etc/group (Merge) or not (Strict).",
       ),
     ),
   },
-  { description: 'As whom the containers run; a container may say otherwise for itself.' },
+  {
+    description:
+      "The security settings for all containers of the task. A container's own securityContext takes precedence.",
+  },
 );
 
 const capabilityList = (description: string) =>
@@ -56,20 +72,35 @@ const capabilityList = (description: string) =>
 export const containerSecurityShape = closedObject(
   {
     ...userFields,
-    readOnlyRootFilesystem: optional(flag('Mount the root file system read-only.')),
+    readOnlyRootFilesystem: optional(flag("If true, the container's root filesystem is mounted read-only.")),
     allowPrivilegeEscalation: optional(
-      flag('Whether set-user-id programs give rights. Default: false, unlike in Kubernetes.'),
+      flag(
+        'Whether a process can gain privileges, for example through a setuid program. Defaults to false, unlike in Kubernetes.',
+      ),
     ),
-    privileged: optional(flag('All rights of the node, its devices, and nothing hidden.')),
+    privileged: optional(
+      flag(
+        "If true, the container has full privileges on the node: all capabilities, access to the node's devices, and no masked paths.",
+      ),
+    ),
     capabilities: optional(
       closedObject({
-        add: optional(capabilityList('Beyond the default ones; NET_ADMIN, …')),
-        drop: optional(capabilityList('Of the default ones; ALL drops all.')),
+        add: optional(capabilityList('The Linux capabilities to add to the default set, such as NET_ADMIN.')),
+        drop: optional(
+          capabilityList(
+            'The Linux capabilities to remove from the default set. ALL removes every capability.',
+          ),
+        ),
       }),
     ),
-    procMount: optional(oneOf(['Default', 'Unmasked'], 'Whether parts of /proc are hidden.')),
+    procMount: optional(
+      oneOf(
+        ['Default', 'Unmasked'],
+        'Whether sensitive paths in /proc are masked (Default) or visible (Unmasked).',
+      ),
+    ),
   },
-  { description: 'As whom the container runs, and what it may.' },
+  { description: 'The user, privileges and other security settings of the container.' },
 );
 
 export type TaskSecurity = Static<typeof taskSecurityShape>;
@@ -88,7 +119,7 @@ export function validateContainerSecurity(security: ContainerSecurityContext, pa
     if (name !== allCapabilities && !capabilityNames.includes(name))
       causes.push({
         field: `${path}.capabilities.add[${index}]`,
-        message: `${JSON.stringify(capabilities.add?.[index])} is no capability such as NET_ADMIN`,
+        message: `${JSON.stringify(capabilities.add?.[index])} is not a valid Linux capability, such as NET_ADMIN`,
       });
   const addsAdmin = added.some((name) => ['SYS_ADMIN', allCapabilities].includes(name));
   if (allowPrivilegeEscalation === false && (privileged || addsAdmin))
@@ -104,10 +135,12 @@ function validateSeccomp(profile: SeccompChoice | undefined, path: string): Caus
   const { type, localhostProfile } = profile;
   const field = `${path}.localhostProfile`;
   if (type !== 'Localhost')
-    return localhostProfile === undefined ? [] : [{ field, message: 'can only be set with type Localhost' }];
+    return localhostProfile === undefined
+      ? []
+      : [{ field, message: 'may only be set when type is Localhost' }];
   if (localhostProfile === undefined)
-    return [{ field, message: 'is required with type Localhost', reason: 'FieldValueRequired' }];
+    return [{ field, message: 'must be set when type is Localhost', reason: 'FieldValueRequired' }];
   return /^\/|(^|\/)\.\.(\/|$)|\0/.test(localhostProfile)
-    ? [{ field, message: 'must be a relative path without ..' }]
+    ? [{ field, message: "must be a relative path and must not contain '..'" }]
     : [];
 }

@@ -1,12 +1,12 @@
 /**
- * Who a task is to others that trust the cluster's authority for services: the names of the services that lead to it, and its service
- * account in the form of SPIFFE. Pure.
+ * Computes the identity in a task's certificate from the cluster's service CA: the DNS names of the Services
+ * that select the task, and a SPIFFE ID for its service account. Pure functions.
  */
 import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { defaultAccount } from '../names.ts';
 
-/** Who signs: in `signerName` of projected volumes. */
+/** The name of the signer for task certificates, as used in `signerName` of projected volumes. */
 export const serviceSigner = 'gantry.dev/service';
 const domain = 'cluster.local';
 
@@ -15,7 +15,10 @@ interface Identified {
 }
 type Selecting = Identified & { spec: { selector?: Record<string, string> } };
 
-/** `services`: of the task's namespace. */
+/**
+ * Returns the sorted DNS names of the Services that select the task. `services` must be the Services in the
+ * task's namespace.
+ */
 export function serviceHosts({ metadata }: Identified, services: readonly Selecting[]): string[] {
   const { namespace, labels = {} } = metadata;
   return services
@@ -36,7 +39,10 @@ export function identityOf({
 
 const suffix = '.task';
 
-/** By which a node's agent says for which of its tasks it asks: a name in the request, and never in the certificate. */
+/**
+ * Returns the DNS name that a node agent puts in a certificate request to identify the task that it is for.
+ * The name never appears in the issued certificate.
+ */
 export const taskHost = ({ metadata: { name, namespace } }: Identified): string =>
   `${name}.${namespace}${suffix}`;
 

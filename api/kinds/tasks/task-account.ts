@@ -1,15 +1,15 @@
-/** What a task counts for in `gantry usage`. */
+/** Computes the resources that a task is charged for in `gantry usage`. */
 import { resourceAmounts } from '../../meta/quantity.ts';
 import type { Task } from './task.ts';
 import { taskRequests } from './task-request.ts';
 
-/** Milli-CPU and bytes. */
+/** CPU in millicores and memory in bytes. */
 interface Amounts {
   cpu: number;
   memory: number;
 }
 
-/** What was set aside for it, and what it used most of the time. */
+/** Returns the task's requests and, if it has been measured, its median usage. */
 export function accountOf({ spec, status }: Task): { reserved: Amounts; used?: Amounts } {
   const { cpu = 0, memory = 0 } = taskRequests(spec);
   const used = status.usage && resourceAmounts(status.usage.p50);

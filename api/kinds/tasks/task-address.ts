@@ -1,6 +1,6 @@
 /**
- * Where the ports of a task are reached: which address, which number there, and which name. One definition for the
- * endpoints controller, which tells others, and the node agent, which tells the task itself.
+ * Computes the addresses, ports and hostname at which a task is reachable. Shared by the endpoints
+ * controller, which publishes them to clients, and the node agent, which passes them to the task itself.
  */
 import { createHash } from 'node:crypto';
 import { type Family, familyOf } from '../../../lib/ip-address.ts';
@@ -10,25 +10,28 @@ import type { TemplateSpec } from './task-spec.ts';
 
 type Parts = Pick<TemplateSpec, 'containers' | 'initContainers' | 'hostNetwork'>;
 
-/** One, or one of each IP family; none until a node has taken the task on. */
+/**
+ * Returns the task's IP addresses, at most one per IP family. The list is empty until a node has accepted the
+ * task.
+ */
 export function taskAddresses({ status }: Pick<Task, 'status'>): readonly string[] {
   return status.addresses ?? (status.hostIP === undefined ? [] : [status.hostIP]);
 }
 
-/** That of the family; without one, the first. */
+/** Returns the task's address in the given IP family, or its first address if no family is given. */
 export function taskAddress(task: Pick<Task, 'status'>, family?: Family): string | undefined {
   const addresses = taskAddresses(task);
   return family === undefined ? addresses[0] : addresses.find((address) => familyOf(address) === family);
 }
 
-/** Of the node that the task is on. */
+/** Returns the IP addresses of the task's node. */
 export function hostAddresses({ status }: Pick<Task, 'status'>): readonly string[] {
   return status.hostIPs ?? (status.hostIP === undefined ? [] : [status.hostIP]);
 }
 
 /**
- * The number behind a `targetPort`: of the container port with that number or name. A number no container
- * speaks of stands for itself; a name no container has leads nowhere.
+ * Resolves a Service's `targetPort` to the port that the task listens on, using the container port with that
+ * number or name. An undeclared number is returned as is. An undeclared name resolves to undefined.
  */
 export function targetPortNumber(
   spec: Parts,
@@ -44,7 +47,10 @@ export function targetPortNumber(
   return typeof targetPort === 'number' ? targetPort : undefined;
 }
 
-/** Of a host name. Those of tasks may have more: their end is kept, which tells the tasks of a job apart. */
+/**
+ * The maximum length of a hostname. A longer task name is shortened in the middle, because its suffix
+ * distinguishes the tasks of a job.
+ */
 const maxLength = 63;
 
 export function taskHostName({ metadata: { name }, spec: { hostname, job } }: Task): string {
@@ -53,7 +59,10 @@ export function taskHostName({ metadata: { name }, spec: { hostname, job } }: Ta
   return (hostname ?? name).slice(0, maxLength).replace(/[.-]+$/, '');
 }
 
-/** Stable over replacements of a task: `web-0.web.default.svc.…` is index 0 of job web. */
+/**
+ * Returns a hostname that stays the same when the task is replaced. For example, `web-0` in
+ * `web-0.web.default.svc.…` is index 0 of the job `web`.
+ */
 export function memberHostName({ hostname, job, index }: Task['spec']): string | undefined {
   return hostname ?? (job === undefined || index === undefined ? undefined : shortened(job, `-${index}`));
 }

@@ -1,6 +1,7 @@
 /**
- * Where a task goes relative to nodes and to other tasks: `affinity` of the spec, in PodSpec's field names;
- * "pod" means task in them. Shared by Task and Job's template.
+ * Schemas and validation for `affinity`: node affinity, and affinity and anti-affinity between tasks. The
+ * field names are those of the Kubernetes PodSpec, so "pod" in a name means task. Shared by Task and the Job
+ * template.
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -22,31 +23,35 @@ const nodeSelectorTermShape = closedObject(
     matchExpressions: optional(
       list(
         closedObject({
-          key: text('Label of the node.'),
+          key: text('The node label that the requirement applies to.'),
           operator: oneOf(
             ['In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'],
-            'How the label relates to the values.',
+            "How the label's value is compared with values. Gt and Lt compare integers.",
           ),
           values: optional(Type.Array(Type.String())),
         }),
-        'Requirements on labels; all must hold.',
+        'Requirements on the labels of the node. All of them must match.',
       ),
     ),
     matchFields: optional(
       list(
         closedObject({
-          key: oneOf(['metadata.name'], 'Field of the node.'),
-          operator: oneOf(['In', 'NotIn'], 'How it relates to the values.'),
+          key: oneOf(['metadata.name'], 'The node field that the requirement applies to.'),
+          operator: oneOf(['In', 'NotIn'], "How the field's value is compared with values."),
           values: Type.Array(Type.String()),
         }),
-        'Requirements on fields; all must hold.',
+        'Requirements on the fields of the node. All of them must match.',
       ),
     ),
   },
-  { description: 'Requirements on a node; all must hold.' },
+  { description: 'A set of requirements that a node must all satisfy.' },
 );
 
-export const nodeSelectorTermsShape = list(nodeSelectorTermShape, 'Terms; one must match.', { minItems: 1 });
+export const nodeSelectorTermsShape = list(
+  nodeSelectorTermShape,
+  'A list of node selector terms. A node must match at least one of them.',
+  { minItems: 1 },
+);
 
 const nodeAffinityShape = closedObject({
   requiredDuringSchedulingIgnoredDuringExecution: optional(
@@ -55,10 +60,10 @@ const nodeAffinityShape = closedObject({
   preferredDuringSchedulingIgnoredDuringExecution: optional(
     list(
       closedObject({
-        weight: count('1 to 100.', { minimum: 1, maximum: 100 }),
+        weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
         preference: withDefault(nodeSelectorTermShape, {}),
       }),
-      "Terms that add to a node's score.",
+      'Scheduling preferences. Each term that a node matches adds its weight to the score of the node.',
     ),
   ),
 });
@@ -66,11 +71,14 @@ const nodeAffinityShape = closedObject({
 const affinityTermShape = closedObject(
   {
     labelSelector: optional(labelSelectorShape),
-    topologyKey: text('Label of nodes: nodes of one value are one domain.', { minLength: 1 }),
+    topologyKey: text(
+      'The node label that defines co-location. Nodes with the same value of this label are in the same topology domain.',
+      { minLength: 1 },
+    ),
     namespaces: optional(
       list(
         Type.String(),
-        "Namespaces the tasks are in; default: the task's own, if there is no namespaceSelector.",
+        "The namespaces in which to match tasks. If neither this nor namespaceSelector is set, the task's own namespace is used.",
         {
           maxItems: 100,
         },
@@ -78,26 +86,39 @@ const affinityTermShape = closedObject(
     ),
     namespaceSelector: optional(labelSelectorShape),
     matchLabelKeys: optional(
-      list(Type.String(), "Labels whose values must be equal to this task's.", { maxItems: 32 }),
+      list(Type.String(), 'Label keys for which a matching task must have the same value as this task.', {
+        maxItems: 32,
+      }),
     ),
     mismatchLabelKeys: optional(
-      list(Type.String(), "Labels whose values must differ from this task's.", { maxItems: 32 }),
+      list(
+        Type.String(),
+        'Label keys for which a matching task must have a different value than this task.',
+        { maxItems: 32 },
+      ),
     ),
   },
-  { description: 'Tasks, and how near is near.' },
+  {
+    description:
+      'Selects a set of tasks, and the topology domain that this task should share with them (affinity) or avoid (anti-affinity).',
+  },
 );
 
 const taskAffinityShape = closedObject({
   requiredDuringSchedulingIgnoredDuringExecution: optional(
-    list(affinityTermShape, 'Terms that must hold, all of them.', { maxItems: 32 }),
+    list(
+      affinityTermShape,
+      'Hard requirements. The task is scheduled only on a node that satisfies all of these terms.',
+      { maxItems: 32 },
+    ),
   ),
   preferredDuringSchedulingIgnoredDuringExecution: optional(
     list(
       closedObject({
-        weight: count('1 to 100.', { minimum: 1, maximum: 100 }),
+        weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
         podAffinityTerm: affinityTermShape,
       }),
-      "Terms that add to, or take from, a node's score.",
+      "Scheduling preferences. Each matching term raises (affinity) or lowers (anti-affinity) a node's score by its weight.",
       { maxItems: 32 },
     ),
   ),
@@ -109,7 +130,10 @@ export const affinityShape = closedObject(
     podAffinity: optional(taskAffinityShape),
     podAntiAffinity: optional(taskAffinityShape),
   },
-  { description: 'Which nodes, and which tasks, the task must or should be near to or far from.' },
+  {
+    description:
+      'Scheduling constraints and preferences: which nodes the task runs on, and which other tasks it runs near or away from.',
+  },
 );
 
 export type NodeSelectorTerm = Static<typeof nodeSelectorTermShape>;

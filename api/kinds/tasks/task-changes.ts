@@ -1,6 +1,6 @@
 /**
- * What of a task may change once it is there: images of its containers, its tolerations and its deadline; and its gates may
- * go.
+ * Rules for updating an existing task. Only container images, tolerations and `activeDeadlineSeconds` may
+ * change, and scheduling gates may be removed.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Container } from './task-container.ts';
@@ -12,7 +12,10 @@ type Changeable = Pick<
   'containers' | 'initContainers' | 'tolerations' | 'schedulingGates' | 'activeDeadlineSeconds'
 >;
 
-/** All that may not. Of an image, that there is one. */
+/**
+ * Returns the immutable part of a task spec. An image may change, but whether a container has an image may
+ * not.
+ */
 export function fixedSpec(spec: Changeable): unknown {
   const { containers, initContainers, ...others } = spec;
   const {
@@ -26,7 +29,8 @@ export function fixedSpec(spec: Changeable): unknown {
 }
 
 /**
- * A node reports its tasks with the conditions it has heard of: what others have set meanwhile stays. Mutates `next`.
+ * Preserves readiness gate conditions across a status update. A node reports the conditions that it last
+ * observed, which must not overwrite newer ones set by other controllers. Mutates `next`.
  */
 export function carryGates(next: Task, old: Task): void {
   for (const { conditionType } of next.spec.readinessGates ?? []) {
@@ -42,12 +46,18 @@ function since({ lastTransitionTime = '' }: { lastTransitionTime?: string }): st
   return lastTransitionTime;
 }
 
-/** What the tasks of a job have in common: whoever remembers what follows from a spec finds it again by this. */
+/**
+ * Returns the part of the spec that all tasks of a job share. Use it as a cache key for results derived from
+ * the spec.
+ */
 export function commonSpec(spec: TaskSpec): object {
   return { ...spec, index: undefined, attempt: undefined, nodeName: undefined, executor: undefined };
 }
 
-/** The mark of a task that leaves is the API server's alone: no report of a node sets it or takes it away. Mutates `next`. */
+/**
+ * Preserves the Leaving condition across a status update. Only the API server may set or remove it, never a
+ * node. Mutates `next`.
+ */
 export function carryLeaving(next: Task, old: Task): void {
   const own = conditionOf(old.status.conditions, leavingCondition);
   const { conditions } = next.status;

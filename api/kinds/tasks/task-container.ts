@@ -1,6 +1,5 @@
 /**
- * One container of a task: what runs in it, with how much, and the rules between its fields. Used for the
- * main and the init containers alike.
+ * Schema and validation for one container of a task. Used for both regular containers and init containers.
  */
 import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
@@ -26,76 +25,95 @@ import { envFromShape, envShape, volumeMountShape } from './task-volumes.ts';
 
 const portShape = closedObject(
   {
-    name: optional(text('Name of the port, a DNS label; gives the environment variable PORT_<NAME>.')),
+    name: optional(
+      text(
+        'The name of the port. Must be a DNS label. The port number is passed to the container in the environment variable PORT_<NAME>.',
+      ),
+    ),
     containerPort: count(
-      'Port the container listens on. In host networking it is also the port taken on the node.',
+      'The port that the container listens on. With host networking, the same port is also allocated on the node.',
       { minimum: 1, maximum: 65535 },
     ),
     hostPort: optional(
       count(
-        'Port taken on the node; defaults to containerPort, as tasks share the network of their node (hostNetwork: false, and it defaults to none). 0: any; the task finds it in PORT and PORT_<NAME>.',
+        'The port to allocate on the node. With host networking, it defaults to containerPort. With hostNetwork: false, no host port is allocated by default. 0 allocates any free port, which is passed to the container in the environment variables PORT and PORT_<NAME>.',
         { maximum: 65535 },
       ),
     ),
     hostIP: optional(
-      text('Address of the node on which its port is taken; absent, 0.0.0.0 or :: for all of them.'),
+      text(
+        'The node address to bind the host port to. If unset, 0.0.0.0 or ::, the port is bound on all addresses.',
+      ),
     ),
     protocol: protocolField,
   },
-  { description: 'A port the container listens on.' },
+  { description: 'A port that the container listens on.' },
 );
 
 export const resourcesShape = closedObject(
   {
     requests: optional(
       quantities(
-        'What the scheduler sets aside: cpu, memory, ephemeral-storage or an extended resource such as example.com/gpu. Defaults to the limits.',
+        'The resources that the scheduler allocates for the container: cpu, memory, ephemeral-storage, or an extended resource such as example.com/gpu. Defaults to the limits.',
       ),
     ),
     limits: optional(
       quantities(
-        'What the task may not exceed: cpu is throttled, memory ends in OOMKilled, pids refuses to fork.',
+        'The maximum resources that the container may use. Above the limit, cpu is throttled, memory use gets the container OOMKilled, and pids makes fork fail.',
       ),
     ),
   },
-  { description: 'How much of the node the container needs, and may use at most.' },
+  { description: 'The resource requests and limits of the container.' },
 );
 
 const containerFields = {
-  name: text('Unique among the containers of the task, a DNS label.'),
-  // An empty one is a mistake, and must not run on the files of the host.
+  name: text('The name of the container. Must be a DNS label and unique within the task.'),
+  // An empty image is a mistake. It must not be treated as unset, which would run the container on the host's
+  // filesystem.
   image: optional(
     unlessAbsent(
-      text("Image to run, loaded on the node or pulled. Absent: the host's own /usr, read-only.", {
-        maxLength: 512,
-      }),
+      text(
+        "The container image, either loaded on the node or pulled from a registry. If unset, the container runs on a read-only view of the node's /usr.",
+        {
+          maxLength: 512,
+        },
+      ),
     ),
   ),
   imagePullPolicy: optional(
     oneOf(
       ['Always', 'IfNotPresent', 'Never'],
-      'When to ask the registry. Default: Always for the tag latest, unless the image was loaded on the node by hand; else IfNotPresent.',
+      'When to pull the image from the registry. Defaults to Always for the tag latest, unless the image was loaded onto the node manually, and to IfNotPresent otherwise.',
     ),
   ),
   command: optional(
     Type.Array(Type.String(), {
       maxItems: 1000,
-      description: "Replaces the image's entrypoint. Not run in a shell.",
+      description: "The command to run, which overrides the image's ENTRYPOINT. It is not run in a shell.",
     }),
   ),
   args: optional(
-    Type.Array(Type.String(), { maxItems: 1000, description: "Arguments; replaces the image's command." }),
+    Type.Array(Type.String(), {
+      maxItems: 1000,
+      description: "The arguments to the command, which override the image's CMD.",
+    }),
   ),
-  workingDir: optional(text("Absolute path; default is the image's, or /.")),
-  env: optional(list(envShape, 'Environment variables.', { mapKeys: ['name'] })),
+  workingDir: optional(
+    text("The working directory, as an absolute path. Defaults to the image's working directory, or /."),
+  ),
+  env: optional(list(envShape, 'The environment variables to set in the container.', { mapKeys: ['name'] })),
   envFrom: optional(
-    list(envFromShape, 'Variables from every key of an object; those of env win.', { maxItems: 100 }),
+    list(
+      envFromShape,
+      'ConfigMaps and Secrets whose keys are all set as environment variables. Variables in env take precedence.',
+      { maxItems: 100 },
+    ),
   ),
   volumeMounts: optional(
-    list(volumeMountShape, 'Where volumes of the task appear.', { mapKeys: ['mountPath'] }),
+    list(volumeMountShape, "The task's volumes to mount into the container.", { mapKeys: ['mountPath'] }),
   ),
   ports: optional(
-    list(portShape, 'Ports the container listens on.', {
+    list(portShape, 'The ports that the container listens on.', {
       maxItems: 100,
       mapKeys: ['containerPort', 'protocol'],
     }),
@@ -104,31 +122,35 @@ const containerFields = {
   resizePolicy: optional(
     list(
       closedObject({
-        resourceName: oneOf(['cpu', 'memory'], 'The resource.'),
+        resourceName: oneOf(['cpu', 'memory'], 'The resource that this policy applies to.'),
         restartPolicy: oneOf(
           ['NotRequired', 'RestartContainer'],
-          'Whether the container is started again when it changes; default NotRequired.',
+          'Whether the container must be restarted when this resource is resized. Defaults to NotRequired.',
         ),
       }),
-      'What a change of resources needs.',
+      'How the container reacts to an in-place resize of each resource.',
       { mapKeys: ['resourceName'] },
     ),
   ),
   securityContext: optional(containerSecurityShape),
   ...probeFields,
   lifecycle: lifecycleField,
-  stdin: optional(flag('Keep standard input open for who attaches; without it, it is empty.')),
-  stdinOnce: optional(flag('Standard input ends when the first who attached goes away.')),
-  tty: optional(flag('Give the container a terminal.')),
+  stdin: optional(
+    flag(
+      'If true, standard input stays open so that clients can attach to it. Otherwise, standard input is empty.',
+    ),
+  ),
+  stdinOnce: optional(flag('If true, standard input is closed when the first attached client disconnects.')),
+  tty: optional(flag('If true, a TTY is allocated for the container.')),
   terminationMessagePath: optional(
     text(
-      'File in the container whose end becomes the message of its termination; default /dev/termination-log.',
+      'The path of a file in the container. When the container exits, the end of this file becomes its termination message. Defaults to /dev/termination-log.',
     ),
   ),
   terminationMessagePolicy: optional(
     oneOf(
       ['File', 'FallbackToLogsOnError'],
-      'Whether the end of the log serves when a failed container left no message.',
+      'The source of the termination message. File uses only terminationMessagePath. FallbackToLogsOnError uses the end of the log if the container failed and that file is empty.',
     ),
   ),
 };
@@ -138,7 +160,10 @@ export const containerShape = closedObject(containerFields);
 export const initContainerShape = closedObject({
   ...containerFields,
   restartPolicy: optional(
-    oneOf(['Always'], 'A sidecar: starts in its turn, runs beside the containers, and ends after them.'),
+    oneOf(
+      ['Always'],
+      'If set to Always, the init container is a sidecar: it starts in the order of the init containers, keeps running alongside the regular containers, and is stopped after them.',
+    ),
   ),
 });
 
@@ -175,25 +200,32 @@ function commandCauses(container: Container, path: string): Cause[] {
   if (image === undefined && command.length === 0) {
     causes.push({
       field: `${path}.command`,
-      message: 'is required when there is no image',
+      message: 'must be specified when the container has no image',
       reason: 'FieldValueRequired',
     });
   }
   for (const [index, word] of [...command, ...args].entries()) {
     if (word.includes('\0'))
-      causes.push({ field: `${path}.command`, message: `word ${index} has a NUL character` });
+      causes.push({
+        field: `${path}.command`,
+        message: `element ${index} of command and args must not contain NUL characters`,
+      });
   }
   if (workingDir !== undefined && !workingDir.startsWith('/'))
     causes.push({ field: `${path}.workingDir`, message: 'must be an absolute path' });
   if (terminationMessagePath !== undefined && !isPlainPath(terminationMessagePath))
-    causes.push({ field: `${path}.terminationMessagePath`, message: 'must be an absolute path without ..' });
+    causes.push({
+      field: `${path}.terminationMessagePath`,
+      message: "must be an absolute path and must not contain '..'",
+    });
   return causes;
 }
 
 function environmentCauses({ env = [] }: Container, path: string): Cause[] {
   return env.flatMap(({ name, value }, index): Cause[] => {
     const problem =
-      environmentNameError(name) ?? (value.includes('\0') ? 'value has a NUL character' : undefined);
+      environmentNameError(name) ??
+      (value.includes('\0') ? 'the value of this variable must not contain NUL characters' : undefined);
     return problem ? [{ field: `${path}[${index}].name`, message: problem }] : [];
   });
 }
@@ -206,14 +238,14 @@ function portCauses({ ports = [] }: Container, path: string): Cause[] {
     if (hostIP && !isIpAddress(hostIP, 4) && !isIpAddress(hostIP, 6))
       causes.push({
         field: `${path}[${index}].hostIP`,
-        message: `${JSON.stringify(hostIP)} is not an address such as 10.0.0.7`,
+        message: `${JSON.stringify(hostIP)} is not a valid IP address, such as 10.0.0.7`,
       });
     return causes;
   });
 }
 
 function validateResources({ resources: { requests = {}, limits = {} } }: Container, path: string): Cause[] {
-  // A request that was defaulted from its limit is wrong only once.
+  // Skip requests that were defaulted from their limit, so that an invalid value is reported only once.
   const ownRequests = Object.entries(requests).filter(([name, amount]) => limits[name] !== amount);
   return [
     ...amountCauses(ownRequests, 'requests', path),
@@ -221,7 +253,9 @@ function validateResources({ resources: { requests = {}, limits = {} } }: Contai
     ...ownRequests.flatMap(([name, request]): Cause[] => {
       const limit = limits[name];
       if (limit === undefined && hugePages.test(name))
-        return [{ field: `${path}.limits[${name}]`, message: 'must be set for huge pages' }];
+        return [
+          { field: `${path}.limits[${name}]`, message: 'a limit must be set when huge pages are requested' },
+        ];
       if (limit === undefined || parseQuantity(request).nano <= parseQuantity(limit).nano) return [];
       return [
         {
@@ -239,23 +273,30 @@ function amountCauses(amounts: [string, string][], part: 'requests' | 'limits', 
     const message =
       resourceNameError(name, part) ??
       (nano < 0n ? 'must be greater than or equal to 0' : undefined) ??
-      (name.includes('/') && nano % 1_000_000_000n !== 0n ? 'must be a whole number' : undefined);
+      (name.includes('/') && nano % 1_000_000_000n !== 0n ? 'must be an integer' : undefined);
     return message === undefined ? [] : [{ field: `${path}.${part}[${name}]`, message }];
   });
 }
 
-/** `hugepages-2Mi`: bytes in pages of that size. */
+/**
+ * Matches huge page resources such as `hugepages-2Mi`. The amount is in bytes, allocated in pages of that
+ * size.
+ */
 const hugePages = /^hugepages-\d+[KMG]i$/;
 
 function resourceNameError(name: string, part: 'requests' | 'limits'): string | undefined {
   if (['cpu', 'memory', 'ephemeral-storage'].includes(name) || hugePages.test(name)) return undefined;
-  if (name === 'pids') return part === 'limits' ? undefined : 'pids can be limited, not requested';
+  if (name === 'pids')
+    return part === 'limits' ? undefined : 'pids can be set only as a limit, not as a request';
   if (!name.includes('/'))
-    return 'is not a resource: use cpu, memory, ephemeral-storage, pids (limits only) or an extended resource such as example.com/gpu';
+    return 'is not a valid resource name; use cpu, memory, ephemeral-storage, pids (limits only) or an extended resource such as example.com/gpu';
   return qualifiedNameError(name);
 }
 
-/** What must end before others start cannot be probed. */
+/**
+ * Validates an init container. Only sidecars may have probes, because other init containers must exit before
+ * the task starts.
+ */
 export function validateInitContainer(container: InitContainer, path: string): Cause[] {
   const probed = probeKinds.filter((kind) => container[`${kind}Probe`] !== undefined);
   return [
@@ -268,7 +309,7 @@ export function validateInitContainer(container: InitContainer, path: string): C
   ];
 }
 
-/** A cause for every value that was there before it in the list. */
+/** Returns a "Duplicate value" cause for each value that already appeared earlier in the list. */
 export function duplicates(values: string[], path: string, field: string): Cause[] {
   const seen = new Set<string>();
   return values.flatMap((value, index): Cause[] => {

@@ -1,6 +1,6 @@
 /**
- * What a task may be told of itself (Kubernetes' downward API): fields of it, and the resources of its containers,
- * as variables or as files.
+ * Schemas and validation for the downward API, which exposes a task's own fields and its containers'
+ * resources as environment variables or files.
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -10,31 +10,44 @@ import { closedObject, list, optional, quantity, text } from '../shapes.ts';
 
 export const fieldRefShape = closedObject(
   {
-    apiVersion: optional(text('Not used.')),
+    apiVersion: optional(text('Accepted for compatibility with Kubernetes, and ignored.')),
     fieldPath: text(
-      "metadata.name, metadata.namespace, metadata.uid, metadata.labels['…'], metadata.annotations['…'], spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP or status.podIPs; in files also metadata.labels and metadata.annotations.",
+      "The field to expose: metadata.name, metadata.namespace, metadata.uid, metadata.labels['…'], metadata.annotations['…'], spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP or status.podIPs. Volumes also support all of metadata.labels or metadata.annotations.",
     ),
   },
-  { description: 'A field of the task.' },
+  { description: 'Selects a field of the task.' },
 );
 
 export const resourceFieldRefShape = closedObject(
   {
-    containerName: optional(text('Whose; in a variable by default its own container.')),
-    resource: text('requests.cpu, limits.cpu, the same of memory or ephemeral-storage.'),
-    divisor: optional(quantity('Unit of the value, which is rounded up; default is 1.')),
+    containerName: optional(
+      text(
+        'The container whose resources to expose. Required in a volume. For an environment variable, defaults to the container that defines the variable.',
+      ),
+    ),
+    resource: text(
+      'The resource to expose: requests.cpu, limits.cpu, requests.memory, limits.memory, requests.ephemeral-storage or limits.ephemeral-storage.',
+    ),
+    divisor: optional(
+      quantity('The unit of the exposed value. The amount is divided by it and rounded up. Defaults to 1.'),
+    ),
   },
-  { description: "A resource of a container; a limit that is not set is the node's own." },
+  {
+    description:
+      "Selects a resource request or limit of a container. If the selected limit is not set, the node's amount of that resource is used.",
+  },
 );
 
 export const downwardItemsShape = list(
   closedObject({
-    path: text('Relative path of the file.'),
+    path: text('The path of the file, relative to the mount point.'),
     fieldRef: optional(fieldRefShape),
     resourceFieldRef: optional(resourceFieldRefShape),
-    mode: optional(Type.Integer({ minimum: 0, maximum: 0o777, description: 'Permissions of the file.' })),
+    mode: optional(
+      Type.Integer({ minimum: 0, maximum: 0o777, description: 'The permission bits of the file.' }),
+    ),
   }),
-  'The files, and what is in them.',
+  'The files to create, and the field or resource that each one contains.',
 );
 
 export type FieldRef = Static<typeof fieldRefShape>;
@@ -67,7 +80,7 @@ export function validateFieldRef(
   const isKnown = key === undefined ? plainFields.includes(fieldPath) : qualifiedNameError(key) === undefined;
   if (isKnown || (inFile && wholeMaps.includes(fieldPath))) return [];
   const all = [...plainFields, ...(inFile ? wholeMaps : [])].join(', ');
-  const message = `${JSON.stringify(fieldPath)} is not one of ${all}, metadata.labels['…'], metadata.annotations['…']`;
+  const message = `${JSON.stringify(fieldPath)} is not a supported field; use one of ${all}, metadata.labels['…'], metadata.annotations['…']`;
   return [{ field: `${path}.fieldPath`, message }];
 }
 
@@ -80,22 +93,22 @@ export function validateResourceFieldRef(
   if (!resources.includes(resource))
     causes.push({ field: `${path}.resource`, message: `must be one of ${resources.join(', ')}` });
   if (divisor !== undefined && parseQuantity(divisor).nano <= 0n)
-    causes.push({ field: `${path}.divisor`, message: 'must be more than 0' });
+    causes.push({ field: `${path}.divisor`, message: 'must be greater than 0' });
   if (inFile && containerName === undefined)
     causes.push({
       field: `${path}.containerName`,
-      message: 'must be said: a volume belongs to no container',
+      message: 'must be specified in a volume, because a volume is not tied to one container',
       reason: 'FieldValueRequired',
     });
   return causes;
 }
 
-/** One source for each file. Paths are the caller's to check. */
+/** Checks that each downward API file has exactly one valid source. The caller validates the file paths. */
 export function validateDownwardItems(items: readonly DownwardItem[], path: string): Cause[] {
   return items.flatMap(({ fieldRef, resourceFieldRef }, index): Cause[] => {
     const at = `${path}[${index}]`;
     if ((fieldRef === undefined) === (resourceFieldRef === undefined))
-      return [{ field: at, message: 'must have exactly one of fieldRef and resourceFieldRef' }];
+      return [{ field: at, message: 'must specify exactly one of fieldRef and resourceFieldRef' }];
     return fieldRef
       ? validateFieldRef(fieldRef, `${at}.fieldRef`, { inFile: true })
       : validateResourceFieldRef(resourceFieldRef!, `${at}.resourceFieldRef`, { inFile: true });

@@ -1,6 +1,7 @@
 /**
- * Containers added to a task that runs, to look at it (kubectl debug): they come through the subresource
- * `ephemeralcontainers` alone, are never started again, and keep nothing waiting.
+ * Schema and validation for ephemeral containers, which are added to a running task for debugging (kubectl
+ * debug). They can be added only through the `ephemeralcontainers` subresource, are never restarted, and do
+ * not hold up the task's readiness or completion.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -12,7 +13,9 @@ import { validateContainerFiles } from './task-volumes.ts';
 
 export const ephemeralContainerShape = closedObject({
   ...containerShape.properties,
-  targetContainerName: optional(text('Container whose processes it sees.')),
+  targetContainerName: optional(
+    text('The name of the container whose PID namespace the ephemeral container joins.'),
+  ),
 });
 
 export type EphemeralContainer = Static<typeof ephemeralContainerShape>;
@@ -21,7 +24,9 @@ type DebuggedSpec = Pick<TemplateSpec, 'containers' | 'initContainers' | 'volume
   ephemeralContainers?: EphemeralContainer[];
 };
 
-/** What such a container cannot have: it is no part of what the task promises. */
+/**
+ * The fields that an ephemeral container may not set, because it provides no service and has no guarantees.
+ */
 const foreignFields = [
   'ports',
   'startupProbe',
@@ -77,7 +82,7 @@ function nameCauses(
   ];
 }
 
-/** Those that are there stay as they are. */
+/** Rejects an update that changes or removes an existing ephemeral container. */
 export function ephemeralChangeCauses(
   next: readonly EphemeralContainer[] = [],
   old: readonly EphemeralContainer[] = [],

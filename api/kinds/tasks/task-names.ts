@@ -1,4 +1,7 @@
-/** What names mean inside a task, in Kubernetes' fields: its own, those of others, and who is asked for them. */
+/**
+ * Schemas and validation for a task's hostname and name resolution (hostname, subdomain, hostAliases,
+ * dnsPolicy and dnsConfig), with the same fields as in Kubernetes.
+ */
 import type { Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -13,41 +16,55 @@ const maxSearchLength = 2048;
 const dnsConfigShape = closedObject(
   {
     nameservers: optional(
-      list(text('Address.'), 'Name servers, after those of the policy.', { maxItems: 3 }),
+      list(text('An IP address.'), 'The IP addresses of DNS servers, appended to those from dnsPolicy.', {
+        maxItems: 3,
+      }),
     ),
-    searches: optional(list(text('Domain.'), 'Search domains, after those of the policy.')),
+    searches: optional(
+      list(text('A search domain.'), 'DNS search domains, appended to those from dnsPolicy.'),
+    ),
     options: optional(
       list(
-        closedObject({ name: text('ndots, timeout, …'), value: optional(text('Its value.')) }),
-        'Options of resolv.conf, over those of the policy.',
+        closedObject({
+          name: text('The name of the resolver option, such as ndots or timeout.'),
+          value: optional(text('The value of the option.')),
+        }),
+        'Resolver options for resolv.conf. They override options of the same name from dnsPolicy.',
       ),
     ),
   },
-  { description: 'What resolv.conf says besides.' },
+  { description: 'Additional DNS settings, merged into the resolv.conf that dnsPolicy generates.' },
 );
 
 const hostAliasShape = closedObject(
-  { ip: text('Address.'), hostnames: optional(list(text('A name.'), 'Its names.')) },
-  { description: 'A line of /etc/hosts.' },
+  {
+    ip: text('An IP address.'),
+    hostnames: optional(list(text('A hostname.'), 'The hostnames that resolve to the IP address.')),
+  },
+  { description: "An entry in the task's /etc/hosts file." },
 );
 
-/** Fields of a task's spec. */
+/** The hostname and DNS fields of a task's spec. */
 export const taskNameFields = {
-  hostname: optional(text("Host name inside the containers; default is the task's name.")),
+  hostname: optional(text('The hostname inside the containers. Defaults to the name of the task.')),
   subdomain: optional(
-    text('Headless service in whose domain the host name is: <hostname>.<subdomain>.<namespace>.svc.<cell>.'),
+    text(
+      "The name of a headless Service. If set, the task's fully qualified hostname is <hostname>.<subdomain>.<namespace>.svc.<cluster domain>.",
+    ),
   ),
-  hostAliases: optional(list(hostAliasShape, 'Further lines of /etc/hosts.', { mapKeys: ['ip'] })),
+  hostAliases: optional(
+    list(hostAliasShape, "Additional entries for the task's /etc/hosts file.", { mapKeys: ['ip'] }),
+  ),
   dnsPolicy: optional(
     oneOf(
       ['ClusterFirst', 'ClusterFirstWithHostNet', 'Default', 'None'],
-      "ClusterFirst, the default: the cluster's names, then the node's. Default: as on the node. None: dnsConfig alone.",
+      "How the task resolves names. ClusterFirst: cluster DNS first, then the node's resolvers. Default: the node's resolvers only. None: only the settings in dnsConfig. Defaults to ClusterFirst.",
     ),
   ),
   dnsConfig: optional(dnsConfigShape),
   enableServiceLinks: optional(
     choice(
-      'Whether environment variables tell of the services of the namespace. Absent: WEB_SERVICE_HOST, WEB_SERVICE_PORT, WEB_SERVICE_PORT_<NAME>; true: also WEB_PORT and the others that Pods have in Kubernetes.',
+      'Whether the Services in the namespace are exposed as environment variables. If unset, a Service named web yields WEB_SERVICE_HOST, WEB_SERVICE_PORT and WEB_SERVICE_PORT_<NAME>. If true, it also yields WEB_PORT and the other Docker link variables that Kubernetes sets.',
     ),
   ),
 };
@@ -98,21 +115,27 @@ function validateDnsConfig(
     ...problemAt(
       `${path}.searches`,
       searches.length > maxSearches || length > maxSearchLength
-        ? `must be at most ${maxSearches} domains of together ${maxSearchLength} characters`
+        ? `must have at most ${maxSearches} search domains, with at most ${maxSearchLength} characters in total`
         : undefined,
     ),
     ...searches.flatMap((domain, index) => problemAt(`${path}.searches[${index}]`, searchError(domain))),
     ...options.flatMap(({ name, value = '' }, index) => [
-      ...problemAt(`${path}.options[${index}].name`, /^[\w-]+$/.test(name) ? undefined : 'must be one word'),
+      ...problemAt(
+        `${path}.options[${index}].name`,
+        /^[\w-]+$/.test(name) ? undefined : "must consist of alphanumeric characters, '-' or '_'",
+      ),
       ...problemAt(
         `${path}.options[${index}].value`,
-        /^[\w.-]*$/.test(value) ? undefined : 'must be one word',
+        /^[\w.-]*$/.test(value) ? undefined : "must consist of alphanumeric characters, '-', '_' or '.'",
       ),
     ]),
   ];
 }
 
-/** Also `.`, and names with underscores. */
+/**
+ * Validates a DNS search domain. Unlike a DNS subdomain, it may be `.`, end with a dot, or contain
+ * underscores.
+ */
 function searchError(domain: string): string | undefined {
   if (domain === '.') return undefined;
   return dnsSubdomainError(

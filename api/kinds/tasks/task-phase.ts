@@ -1,11 +1,14 @@
-/** The automaton of a task (drawn in task.ts). Apart from it, so that clients need not load its schema. */
+/**
+ * The state machine of task phases (see the diagram in task.ts). Separate from task.ts, so that clients need
+ * not load the Task schema.
+ */
 
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 
 export const taskPhases = ['Pending', 'Running', 'Succeeded', 'Failed', 'Unknown'] as const;
 export type TaskPhase = (typeof taskPhases)[number];
 
-/** The legal transitions; the API refuses all others. */
+/** The allowed phase transitions. The API server rejects all others. */
 export const taskTransitions: Record<TaskPhase, readonly TaskPhase[]> = {
   Pending: ['Running', 'Succeeded', 'Failed', 'Unknown'],
   Running: ['Succeeded', 'Failed', 'Unknown'],
@@ -23,7 +26,10 @@ interface TaskState {
   status: { phase: TaskPhase; conditions?: Condition[] };
 }
 
-/** Running, not on its way out, and not said to be unready: what disruption budgets count. */
+/**
+ * Returns whether the task counts as healthy for disruption budgets: it is running, is not being deleted, and
+ * its Ready condition is not False.
+ */
 export function isServing({ metadata, status }: TaskState): boolean {
   return (
     metadata.deletionTimestamp === undefined &&
@@ -43,7 +49,10 @@ interface ContainerWait {
   state: { waiting?: { message?: string } };
 }
 
-/** Why a task does not run, in the words of the scheduler, of its node, or of the first container that waits. */
+/**
+ * Returns why a task is not running: the scheduler's message, or else the node's, or else that of the first
+ * waiting container.
+ */
 export function whyNotRunning(status: WaitingState): string | undefined {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
   const waiting = containers.flatMap(({ state }) => state.waiting?.message ?? []);
@@ -51,13 +60,20 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 }
 
 /**
- * Condition the node lifecycle controller puts on an Unknown task. True since when the task may be given
- * up on; False while losing it would be rash (every node went silent at once), which stops the countdown.
+ * The condition that the node lifecycle controller sets on a task in the Unknown phase. When it becomes True,
+ * the countdown to declaring the task lost starts. It is False while that would be unsafe because all nodes
+ * became unreachable at once, which stops the countdown.
  */
 export const disconnectedCondition = 'Disconnected';
 
-/** Condition of a task that the node ended for want of something it had no part in: that is no failure of its own. */
+/**
+ * The condition on a task that its node terminated because of a disruption such as resource pressure. The
+ * termination does not count as a failure of the task.
+ */
 export const disruptionCondition = 'DisruptionTarget';
 
-/** Condition of a task that is to leave its node as soon as its stand-in is ready (disruptions/stand-in.ts). Only the API server writes it. */
+/**
+ * The condition on a task that will be terminated as soon as its replacement is ready on another node
+ * (disruptions/surge-replacement.ts). Only the API server writes it.
+ */
 export const leavingCondition = 'Leaving';

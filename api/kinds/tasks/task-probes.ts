@@ -1,6 +1,7 @@
 /**
- * Probes: how the agent finds out whether a container has started, lives, and may be sent work. Kubernetes'
- * fields. Another `host` than the task itself is asked from the task's network, and so is nobody whom it could not ask itself.
+ * Schemas and validation for container probes (startup, liveness and readiness) and lifecycle hooks, with the
+ * same fields as in Kubernetes. A probe with another `host` connects from the task's network, so it cannot
+ * reach anything that the task itself cannot.
  */
 import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
@@ -13,21 +14,24 @@ import { stopSignal } from './linux-names.ts';
 export const portReference = Type.Unsafe<number | string>({
   anyOf: [{ type: 'integer', minimum: 1, maximum: 65535 }, { type: 'string' }],
   'x-kubernetes-int-or-string': true,
-  description: 'Number or name of a port of the container.',
+  description: 'The number or name of a container port.',
 });
 
 const hostField = {
   host: optional(
-    text("Name or address to ask instead of the task itself, from the task's network.", { maxLength: 253 }),
+    text(
+      "The hostname or IP address to connect to, from the task's network. Defaults to the task's own address.",
+      { maxLength: 253 },
+    ),
   ),
 };
 
 const headerShape = closedObject({
-  name: text('Name of the header.'),
-  value: withDefault(text('Its value.'), ''),
+  name: text('The name of the HTTP header.'),
+  value: withDefault(text('The value of the HTTP header.'), ''),
 });
 
-/** What a probe, or a lifecycle hook, may do. */
+/** The actions that are available to both probes and lifecycle hooks. */
 const handlerFields = {
   exec: optional(
     closedObject(
@@ -35,7 +39,8 @@ const handlerFields = {
         command: Type.Array(Type.String(), {
           minItems: 1,
           maxItems: 1000,
-          description: 'Command line, run in the container without a shell; exit code 0 is good.',
+          description:
+            'The command to run in the container. It is not run in a shell. Exit code 0 means success.',
         }),
       },
       { description: 'Runs a command in the container.' },
@@ -44,17 +49,28 @@ const handlerFields = {
   httpGet: optional(
     closedObject(
       {
-        path: withDefault(text('Path to ask for.', { maxLength: 4096 }), '/'),
+        path: withDefault(text('The path to request.', { maxLength: 4096 }), '/'),
         port: portReference,
         ...hostField,
-        scheme: withDefault(oneOf(['HTTP', 'HTTPS'], 'Certificates are not checked.'), 'HTTP'),
-        httpHeaders: optional(list(headerShape, 'Headers to send.', { maxItems: 100 })),
+        scheme: withDefault(
+          oneOf(
+            ['HTTP', 'HTTPS'],
+            'The scheme to connect with. With HTTPS, the certificate is not verified.',
+          ),
+          'HTTP',
+        ),
+        httpHeaders: optional(
+          list(headerShape, 'Custom headers to send with the request.', { maxItems: 100 }),
+        ),
       },
-      { description: 'Asks the task by HTTP; 200 to 399 is good.' },
+      { description: 'Sends an HTTP GET request to the task. A status code from 200 to 399 means success.' },
     ),
   ),
   tcpSocket: optional(
-    closedObject({ port: portReference, ...hostField }, { description: 'Opens a connection to the task.' }),
+    closedObject(
+      { port: portReference, ...hostField },
+      { description: 'Opens a TCP connection to the task. An established connection means success.' },
+    ),
   ),
 };
 
@@ -62,12 +78,15 @@ const grpcField = {
   grpc: optional(
     closedObject(
       {
-        port: count('Number of the port.', { minimum: 1, maximum: 65535 }),
+        port: count('The port of the gRPC server.', { minimum: 1, maximum: 65535 }),
         service: optional(
-          text('Name of the service to ask about; empty for the server itself.', { maxLength: 1024 }),
+          text(
+            'The name of the gRPC service to check. If empty, the overall health of the server is checked.',
+            { maxLength: 1024 },
+          ),
         ),
       },
-      { description: 'Asks the task by gRPC (grpc.health.v1.Health/Check); SERVING is good.' },
+      { description: 'Calls grpc.health.v1.Health/Check on the task. The status SERVING means success.' },
     ),
   ),
 };
@@ -77,26 +96,51 @@ const probeShape = (description: string) =>
     {
       ...handlerFields,
       ...grpcField,
-      initialDelaySeconds: withDefault(count('Seconds after the start before the first probe.'), 0),
-      periodSeconds: withDefault(count('Seconds between two probes.', { minimum: 1 }), 10),
-      timeoutSeconds: withDefault(count('Seconds until a probe has failed.', { minimum: 1 }), 1),
-      successThreshold: withDefault(count('Successes in a row that count.', { minimum: 1 }), 1),
-      failureThreshold: withDefault(count('Failures in a row that count.', { minimum: 1 }), 3),
+      initialDelaySeconds: withDefault(
+        count('The number of seconds between the start of the container and the first probe.'),
+        0,
+      ),
+      periodSeconds: withDefault(count('The number of seconds between probes.', { minimum: 1 }), 10),
+      timeoutSeconds: withDefault(
+        count('The number of seconds after which a probe times out and counts as failed.', { minimum: 1 }),
+        1,
+      ),
+      successThreshold: withDefault(
+        count('The number of consecutive successes after which the probe is considered to have passed.', {
+          minimum: 1,
+        }),
+        1,
+      ),
+      failureThreshold: withDefault(
+        count('The number of consecutive failures after which the probe is considered to have failed.', {
+          minimum: 1,
+        }),
+        3,
+      ),
       terminationGracePeriodSeconds: optional(
-        count("Seconds between stop signal and kill after a failure; default is the task's.", { minimum: 1 }),
+        count(
+          "The number of seconds between the stop signal and SIGKILL when this probe fails. Defaults to the task's terminationGracePeriodSeconds.",
+          { minimum: 1 },
+        ),
       ),
     },
     { description },
   );
 
-/** The fields of a container. */
+/** The probe fields of a container. */
 export const probeFields = {
   startupProbe: optional(
-    probeShape('Whether it has started. The other probes wait for it; its failure restarts the container.'),
+    probeShape(
+      'Checks whether the container has started. The other probes do not run until it succeeds. If it fails, the container is restarted.',
+    ),
   ),
-  livenessProbe: optional(probeShape('Whether it lives. Its failure restarts the container.')),
+  livenessProbe: optional(
+    probeShape('Checks whether the container is still alive. If it fails, the container is restarted.'),
+  ),
   readinessProbe: optional(
-    probeShape('Whether it may be sent work. Its failure makes the task not ready, and never restarts it.'),
+    probeShape(
+      'Checks whether the container is ready to receive traffic. If it fails, the task is marked as not ready, but the container is not restarted.',
+    ),
   ),
 };
 
@@ -106,8 +150,8 @@ const hookShape = (description: string) =>
       ...handlerFields,
       sleep: optional(
         closedObject(
-          { seconds: withDefault(count('How long.', { maximum: 86400 }), 0) },
-          { description: 'Waits, and does nothing.' },
+          { seconds: withDefault(count('The number of seconds to sleep.', { maximum: 86400 }), 0) },
+          { description: 'Pauses for a fixed duration.' },
         ),
       ),
     },
@@ -119,23 +163,27 @@ export const lifecycleField = optional(
     {
       postStart: optional(
         hookShape(
-          'Done right after the start, at least once. The container is not ready before; a failure ends it.',
+          'A hook that runs immediately after the container starts, at least once. The container is not ready until the hook completes, and is terminated if the hook fails.',
         ),
       ),
       preStop: optional(
-        hookShape('Done before the stop signal, within the grace; not when the container ends by itself.'),
+        hookShape(
+          'A hook that runs before the stop signal is sent, and counts against the termination grace period. It does not run if the container exits on its own.',
+        ),
       ),
       stopSignal: optional(
-        text("Signal that asks the container to end, such as SIGQUIT; default is the image's, or SIGTERM."),
+        text(
+          "The signal that is sent to stop the container, such as SIGQUIT. Defaults to the image's stop signal, or SIGTERM.",
+        ),
       ),
     },
-    { description: 'What is done right after the start and before the end.' },
+    { description: 'Hooks that run after the container starts and before it is stopped.' },
   ),
 );
 
 export type Hook = Static<ReturnType<typeof hookShape>>;
 export type Probe = Static<ReturnType<typeof probeShape>>;
-/** Of a probe or a hook. */
+/** The action of a probe or a lifecycle hook. */
 export type Handler = Hook & Pick<Probe, 'grpc'>;
 export type HttpGet = NonNullable<Handler['httpGet']>;
 export const probeKinds = ['startup', 'liveness', 'readiness'] as const;
@@ -148,7 +196,7 @@ interface ProbedContainer {
   readinessProbe?: Probe;
 }
 
-/** Probes and lifecycle hooks. */
+/** Validates a container's probes, lifecycle hooks and stop signal. */
 export function validateProbes(container: ProbedContainer, path: string): Cause[] {
   const probes = probeKinds.flatMap((kind) => {
     const probe = container[`${kind}Probe`];
@@ -160,7 +208,10 @@ export function validateProbes(container: ProbedContainer, path: string): Cause[
   });
   const signal = container.lifecycle?.stopSignal;
   if (signal === undefined || stopSignal(signal) !== undefined) return [...probes, ...hooks];
-  const problem = { field: `${path}.lifecycle.stopSignal`, message: 'is no signal such as SIGTERM' };
+  const problem = {
+    field: `${path}.lifecycle.stopSignal`,
+    message: 'is not a valid signal, such as SIGTERM',
+  };
   return [...probes, ...hooks, problem];
 }
 
@@ -171,14 +222,17 @@ function validateProbe(kind: ProbeKind, probe: Probe, path: string): Cause[] {
   if (kind === 'readiness' && probe.terminationGracePeriodSeconds !== undefined)
     causes.push({
       field: `${path}.terminationGracePeriodSeconds`,
-      message: 'must not be set for a readiness probe, which never ends a container',
+      message: 'must not be set for a readiness probe, which never terminates a container',
     });
   return causes;
 }
 
 const hostName = /^[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/;
 
-/** One handler and one only; nothing that could end a header early. */
+/**
+ * Checks that exactly one action is set and that it is valid. Rejects characters that could be used to inject
+ * HTTP headers.
+ */
 function validateHandler(handler: Handler, path: string): Cause[] {
   const { exec, httpGet, tcpSocket, grpc, sleep } = handler;
   const given = Object.entries({ exec, httpGet, tcpSocket, grpc, sleep }).filter(
@@ -190,7 +244,7 @@ function validateHandler(handler: Handler, path: string): Cause[] {
   const causes = Object.entries({ httpGet, tcpSocket }).flatMap(([name, { host = '' } = {}]) =>
     host === '' || isIpAddress(host, 4) || isIpAddress(host, 6) || hostName.test(host)
       ? []
-      : [{ field: `${path}.${name}.host`, message: 'is neither a name nor an address' }],
+      : [{ field: `${path}.${name}.host`, message: 'must be a valid hostname or IP address' }],
   );
   for (const [name, port] of [
     ['httpGet', httpGet?.port],
@@ -201,20 +255,23 @@ function validateHandler(handler: Handler, path: string): Cause[] {
     if (problem) causes.push({ field: `${path}.${name}.port`, message: problem });
   }
   if (exec?.command.some((word) => word.includes('\0')))
-    causes.push({ field: `${path}.exec.command`, message: 'has a NUL character' });
+    causes.push({ field: `${path}.exec.command`, message: 'must not contain NUL characters' });
   return httpGet ? [...causes, ...validateHttpGet(httpGet, `${path}.httpGet`)] : causes;
 }
 
 function validateHttpGet({ path: target, httpHeaders = [] }: HttpGet, path: string): Cause[] {
   const causes: Cause[] = [];
   if (/\p{Cc}/u.test(target) || !URL.canParse(target, 'http://task'))
-    causes.push({ field: `${path}.path`, message: 'must be a path without control characters' });
+    causes.push({ field: `${path}.path`, message: 'must be a valid URL path without control characters' });
   for (const [index, { name, value }] of httpHeaders.entries()) {
     const field = `${path}.httpHeaders[${index}]`;
     if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,256}$/.test(name))
-      causes.push({ field: `${field}.name`, message: 'is not the name of an HTTP header' });
+      causes.push({ field: `${field}.name`, message: 'must be a valid HTTP header name' });
     if (!/^[\x20-\x7e\t]*$/.test(value))
-      causes.push({ field: `${field}.value`, message: 'has a character no HTTP header may have' });
+      causes.push({
+        field: `${field}.value`,
+        message: 'must contain only printable ASCII characters and tabs',
+      });
   }
   return causes;
 }

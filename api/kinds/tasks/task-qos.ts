@@ -1,10 +1,16 @@
-/** Kubernetes' classes of tasks by what they ask for. Apart from task.ts, so that clients need not load its schema. */
+/**
+ * The Kubernetes quality of service (QoS) classes of tasks. Separate from task.ts, so that clients need not
+ * load the Task schema.
+ */
 import { resourceAmounts } from '../../meta/quantity.ts';
 import type { TaskSpec, TaskStatus } from './task-schema.ts';
 
 export type QosClass = NonNullable<TaskStatus['qosClass']>;
 
-/** Every container's limits are its requests; none asks for anything; the rest. */
+/**
+ * Returns Guaranteed if every container has cpu and memory limits equal to its requests, BestEffort if no
+ * container has any cpu or memory request or limit, and Burstable otherwise.
+ */
 export function qosClass({
   containers,
   initContainers = [],

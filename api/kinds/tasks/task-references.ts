@@ -1,6 +1,7 @@
 /**
- * Which ConfigMaps and Secrets a task needs, by name, in its own namespace. One definition for the agent,
- * which reads them, and for the API server, which lets a node read no others. And which claims it mounts.
+ * Lists the ConfigMaps, Secrets and PersistentVolumeClaims that a task references in its namespace. Shared by
+ * the node agent, which reads the ConfigMaps and Secrets, and the API server, which denies a node access to
+ * any others.
  */
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';
@@ -43,7 +44,7 @@ export function taskReferences({
   return { configMaps: given(configMaps), secrets: given(secrets) };
 }
 
-/** `namespace/name` of the claims a task mounts. */
+/** Returns `namespace/name` of each PersistentVolumeClaim that the task mounts. */
 export function claimKeysOf({ metadata, spec }: Pick<Task, 'metadata' | 'spec'>): string[] {
   const claims = (spec.volumes ?? []).flatMap(
     ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? [],

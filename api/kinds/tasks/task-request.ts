@@ -1,11 +1,12 @@
 /**
- * What a task takes of a node, from its spec. Apart from task-spec.ts, so that clients need not load its
- * schema. The scheduler decides with these numbers and the API server checks binds with them: one definition.
+ * Computes the resources and host ports that a task takes from a node. The scheduler uses these numbers for
+ * placement, and the API server uses the same ones to check bindings. Separate from task-spec.ts, so that
+ * clients need not load its schema.
  */
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { Container, ContainerPort, InitContainer } from './task-container.ts';
 
-/** Which network a task is in; absent: the node's. */
+/** The network mode of a task. If `hostNetwork` is unset, the task uses the node's network. */
 export interface NetworkChoice {
   hostNetwork?: boolean;
 }
@@ -14,29 +15,39 @@ interface Parts extends NetworkChoice {
   initContainers?: InitContainer[];
 }
 
-/** Ports of a node that are allotted to tasks which ask for any (hostPort 0). */
+/**
+ * The range of dynamic host ports, which are allocated to tasks that request any free port (`hostPort: 0`).
+ */
 export const allottedPorts = { first: 20_000, count: 10_000 };
 
 const allAddresses: ReadonlySet<string> = new Set(['', '0.0.0.0', '::']);
 
-/** How a port taken on a node is written in allocations: `TCP/8080`, and on one address only `TCP/8080@10.0.0.7`. */
+/**
+ * Returns the key for a host port in allocation records: `TCP/8080`, or `TCP/8080@10.0.0.7` if it is bound to
+ * one address.
+ */
 export function hostPortKey({ protocol, hostPort, containerPort, hostIP = '' }: ContainerPort): string {
   const port = `${protocol}/${hostPort || containerPort}`;
   return allAddresses.has(hostIP) ? port : `${port}@${hostIP}`;
 }
 
-/** Of a key as above: the port, on whichever address. */
+/** Strips the `@address` suffix from a host port key. */
 export function withoutAddress(key: string): string {
   const at = key.indexOf('@');
   return at < 0 ? key : key.slice(0, at);
 }
 
-/** Whether a node cannot give both: the same port on the same address, or on all of them. */
+/**
+ * Returns whether two host port keys conflict: they have the same port, and either the same address or one
+ * that covers all addresses.
+ */
 export function areSamePort(left: string, right: string): boolean {
   return left === right || withoutAddress(left) === right || left === withoutAddress(right);
 }
 
-/** The port a task listens on at its address: sharing the node's address, its node port. */
+/**
+ * Returns the port that the task listens on at its own address. With host networking, that is the host port.
+ */
 export function listeningPort(
   { hostPort, containerPort }: ContainerPort,
   { hostNetwork = true }: NetworkChoice,
@@ -44,12 +55,15 @@ export function listeningPort(
   return (hostNetwork && hostPort) || containerPort;
 }
 
-/** Whether the port is one of the node's: with a network of its own a task takes only those it names. */
+/**
+ * Returns whether the port is allocated on the node. Without host networking, only ports with an explicit
+ * `hostPort` are.
+ */
 export function isNodePort({ hostPort }: ContainerPort, { hostNetwork = true }: NetworkChoice): boolean {
   return hostNetwork || hostPort !== undefined;
 }
 
-/** The number is chosen when the task is bound. */
+/** Returns whether the port requests a dynamic host port, which is allocated when the task is bound. */
 export function wantsAnyPort({ hostPort }: ContainerPort): boolean {
   return hostPort === 0;
 }
@@ -59,8 +73,9 @@ export function isAllottedPort(number: number): boolean {
 }
 
 /**
- * What runs side by side, summed, or an init container beside the sidecars started before it, whichever is
- * more (KEP-753); and one of `pods`. cpu in milli, everything else in whole units.
+ * Returns a task's effective requests, plus one `pods` slot. For each resource, this is the larger of two
+ * sums (KEP-753): all regular containers and sidecars, or any init container and the sidecars started before
+ * it. cpu is in millicores, and all other resources are in whole units.
  */
 export function taskRequests({ containers, initContainers = [] }: Parts): ResourceAmounts {
   const sidecars: ResourceAmounts = {};
@@ -81,8 +96,8 @@ export function taskRequests({ containers, initContainers = [] }: Parts): Resour
 }
 
 /**
- * The node ports all its containers take, as far as they are known, each once: init containers may use those
- * of the others.
+ * Returns the host ports of all the task's containers, except dynamic ports that are not allocated yet.
+ * Duplicates are removed, because an init container may use the same port as another container.
  */
 export function taskHostPorts({ containers, initContainers = [], hostNetwork = true }: Parts): string[] {
   const all = [...containers, ...initContainers].flatMap(({ ports }) =>

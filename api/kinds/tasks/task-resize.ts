@@ -1,9 +1,10 @@
 /**
- * Changing what the containers of a task may use while it runs (KEP-1287). What is wanted stands in the spec,
- * what is set aside in the allocation record, what holds on the node in status.containerStatuses[].resources.
+ * In-place resize of a running task's containers (KEP-1287). The spec holds the desired resources, the
+ * allocation record holds the allocated ones, and status.containerStatuses[].resources holds those applied on
+ * the node.
  *
- *   resize verb ─▶ fits: set aside, PodResizeInProgress ─▶ agent applies it ─▶ condition gone, surplus given back
- *              └─▶ does not: PodResizePending (Deferred | Infeasible); the task runs on as before
+ *   resize ─▶ fits: allocated, PodResizeInProgress ─▶ agent applies it ─▶ condition cleared, surplus released
+ *          └─▶ does not fit: PodResizePending (Deferred | Infeasible); the task keeps its old resources
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
@@ -18,7 +19,10 @@ export const resizeInProgress = 'PodResizeInProgress';
 
 const resizable = ['cpu', 'memory', networkBandwidth, diskBandwidth];
 
-/** The spec with the resources of `proposed`; everything else as it is. Containers are told by their names. */
+/**
+ * Returns the spec with each container's resources replaced by those of the container with the same name in
+ * `proposed`.
+ */
 export function withResources(
   spec: TaskSpec,
   proposed: Pick<TaskSpec, 'containers' | 'initContainers'>,
@@ -37,7 +41,7 @@ export function withResources(
   };
 }
 
-/** What a resize may not do. */
+/** Validates a resize: which containers and resources may change, and that the QoS class stays the same. */
 export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
   const causes = next.containers.flatMap((container, index) =>
     containerCauses(container, old.containers[index]!, `spec.containers[${index}]`),
@@ -47,13 +51,23 @@ export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
     const before = old.initContainers![index]!;
     const same = isDeepStrictEqual(container.resources, before.resources);
     if (same || container.restartPolicy === 'Always') return containerCauses(container, before, path);
-    return [forbidden(`${path}.resources`, 'only containers and sidecars can be resized')];
+    return [
+      forbidden(
+        `${path}.resources`,
+        'only regular containers and sidecars can be resized, not other init containers',
+      ),
+    ];
   });
   const classes = [qosClass(old), qosClass(next)];
   const sameClass =
     classes[0] === classes[1]
       ? []
-      : [forbidden('spec', `the QoS class of the task may not change, from ${classes[0]} to ${classes[1]}`)];
+      : [
+          forbidden(
+            'spec',
+            `a resize may not change the QoS class of the task (from ${classes[0]} to ${classes[1]})`,
+          ),
+        ];
   return [...causes, ...inits, ...sameClass];
 }
 
@@ -67,7 +81,7 @@ function containerCauses({ resources }: Container, old: Container, path: string)
       const field = `${path}.resources.${part}[${name}]`;
       if (!resizable.includes(name))
         return [forbidden(field, 'only cpu, memory and bandwidth can be resized')];
-      return next[name] === undefined ? [forbidden(field, 'cannot be removed')] : [];
+      return next[name] === undefined ? [forbidden(field, 'a resize may not remove a request or limit')] : [];
     });
   });
 }
@@ -76,12 +90,18 @@ function forbidden(field: string, message: string): Cause {
   return { field, message, reason: 'FieldValueForbidden' };
 }
 
-/** Whether the resources in its spec are set aside for the task: else it runs with those from before. */
+/**
+ * Returns whether the resources in the task's spec have been allocated. While a resize is pending, the task
+ * keeps its previous resources.
+ */
 export function isAdmitted({ status }: Pick<Task, 'status'>): boolean {
   return !isConditionTrue(status.conditions, resizePending);
 }
 
-/** The spec with the requests that are set aside: while a resize is pending, those from before it. */
+/**
+ * Returns the spec with the requests that are actually allocated. While a resize is pending, these are the
+ * previous requests.
+ */
 export function admittedSpec(task: Pick<Task, 'spec' | 'status'>): TaskSpec {
   const { spec, status } = task;
   if (isAdmitted(task)) return spec;
@@ -98,8 +118,8 @@ export function admittedSpec(task: Pick<Task, 'spec' | 'status'>): TaskSpec {
 }
 
 /**
- * Which conditions of a reported status hold: whether a resize was admitted is the server's to say, and that it is
- * done an agent can only say that has seen it. Mutates `next`.
+ * Preserves the resize conditions across a status update. Only the API server may change PodResizePending. A
+ * node agent may clear PodResizeInProgress only after it has observed the current generation. Mutates `next`.
  */
 export function carryResize(next: Task, old: Task): void {
   const { observedGeneration = 0 } = next.status;

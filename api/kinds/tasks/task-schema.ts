@@ -1,4 +1,4 @@
-/** What a Task looks like: its schema, and the types that follow from it. task.ts says how it behaves. */
+/** The Task schema and the types derived from it. Defaulting, validation and columns are in task.ts. */
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { names } from '../names.ts';
@@ -26,38 +26,51 @@ import { templateSpecFields } from './task-spec.ts';
 
 const executorShape = closedObject(
   {
-    task: text('Task of the executor, on the same node and in the same namespace.', { minLength: 1 }),
-    info: text('What the executor is told of it: a TaskInfo of Mesos, in JSON.'),
+    task: text(
+      'The name of the task that runs the executor. It must be on the same node and in the same namespace.',
+      { minLength: 1 },
+    ),
+    info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),
     group: optional(
       closedObject({
-        name: text('Its own among the groups of the executor.', { minLength: 1 }),
-        size: count('How many tasks are in it.', { minimum: 1 }),
+        name: text("The name of the task group, unique among the executor's groups.", { minLength: 1 }),
+        size: count('The number of tasks in the group.', { minimum: 1 }),
       }),
     ),
   },
-  { description: 'The program that runs this task. None of its containers is started.' },
+  {
+    description:
+      "The Mesos executor that runs this task. If set, none of the task's own containers is started.",
+  },
 );
 
 const executorOfShape = closedObject(
   {
-    framework: text('Whose tasks they are: a FrameworkInfo of Mesos, in JSON.'),
-    info: text('What the program is: an ExecutorInfo of Mesos, in JSON.'),
+    framework: text('The Mesos FrameworkInfo, as JSON, of the framework that the executor belongs to.'),
+    info: text('The Mesos ExecutorInfo, as JSON, that describes the executor.'),
   },
-  { description: "Its program runs other tasks. The node serves it the API of Mesos' executors." },
+  {
+    description:
+      'If set, this task is a Mesos executor that runs other tasks. The node agent serves the Mesos executor API to it.',
+  },
 );
 
 export const taskSpecShape = closedObject(
   {
     ...templateSpecFields,
     ephemeralContainers: optional(
-      list(ephemeralContainerShape, 'Added while it runs, through the subresource ephemeralcontainers.', {
-        maxItems: 50,
-        mapKeys: ['name'],
-      }),
+      list(
+        ephemeralContainerShape,
+        'Debugging containers that were added to the running task through the ephemeralcontainers subresource.',
+        {
+          maxItems: 50,
+          mapKeys: ['name'],
+        },
+      ),
     ),
     nodeName: optional(
       text(
-        'Node the task is bound to. Set once, through the binding subresource, or with the new task by those who may bind.',
+        'The node that the task is bound to. It is set once, either through the binding subresource or, by a user with permission to bind, when the task is created.',
       ),
     ),
     devices: optional(
@@ -65,185 +78,231 @@ export const taskSpecShape = closedObject(
         type: 'object',
         additionalProperties: { type: 'integer', minimum: 1, maximum: 1000 },
         description:
-          'Thousandths of the GPUs of the node that are set aside for it, by name. Set when it is bound.',
+          "The milli-GPUs allocated to the task on each of the node's GPUs, keyed by device name. Set when the task is bound.",
       }),
     ),
     claimPaths: optional(
-      stringMap('Where on the node the volumes of its claims are, by claim. Set when it is bound.'),
+      stringMap(
+        'The path on the node of each PersistentVolumeClaim, keyed by claim name. Set when the task is bound.',
+      ),
     ),
     lent: optional(
       flag(
-        'Whether its cpu and memory are what others reserve and do not use: it ends when they want it back. Set when it is bound.',
+        'Whether the task runs on reclaimed resources: cpu and memory that other tasks request but do not use. The task is evicted if those tasks need the resources back. Set when the task is bound.',
       ),
     ),
-    priority: optional(Type.Integer({ description: 'Resolved from priorityClassName by the server.' })),
-    job: optional(text('Job this task belongs to.')),
-    gang: optional(gangShape),
-    index: optional(count("Which of the job's tasks this is, from 0.")),
-    runPolicy: optional(runPolicyShape),
-    reservation: optional(
-      text('Reservation that this is a unit of: it keeps room for others, and runs nothing.', {
-        minLength: 1,
+    priority: optional(
+      Type.Integer({
+        description: 'The priority of the task. The API server sets it from priorityClassName.',
       }),
     ),
-    unit: optional(text('Unit of a reservation, a task, whose room it uses. Set when it is bound.')),
-    offline: optional(flag('Whether its own network leads nowhere. Needs hostNetwork: false.')),
+    job: optional(text('The name of the job that the task belongs to.')),
+    gang: optional(gangShape),
+    index: optional(count('The index of the task within its job, starting at 0.')),
+    runPolicy: optional(runPolicyShape),
+    reservation: optional(
+      text(
+        'If set, the task is a unit of the Reservation with this name: a placeholder that holds capacity for other tasks and runs nothing.',
+        {
+          minLength: 1,
+        },
+      ),
+    ),
+    unit: optional(
+      text(
+        'The name of the reservation unit (a placeholder task) whose capacity this task uses. Set when the task is bound.',
+      ),
+    ),
+    offline: optional(
+      flag("If true, the task's network is not connected to any other network. Requires hostNetwork: false."),
+    ),
     executor: optional(executorShape),
     executorOf: optional(executorOfShape),
-    attempt: optional(count('How often this index was tried before, from 0; grows with every replacement.')),
+    attempt: optional(
+      count(
+        'The number of earlier attempts for this index, starting at 0. It increases each time the task is replaced.',
+      ),
+    ),
   },
-  { description: 'What runs, and where.' },
+  { description: 'The containers to run, and the constraints on where to run them.' },
 );
 
 const containerStateShape = closedObject(
   {
     waiting: optional(closedObject({ reason: optional(Type.String()), message: optional(Type.String()) })),
-    running: optional(closedObject({ startedAt: optional(time('When it started.')) })),
+    running: optional(
+      closedObject({ startedAt: optional(time('The time at which the container started.')) }),
+    ),
     terminated: optional(
       closedObject({
         exitCode: Type.Integer(),
         signal: optional(Type.Integer()),
-        reason: optional(text('Completed, Error, OOMKilled, ContainerCannotRun, ContainerStatusUnknown.')),
+        reason: optional(
+          text(
+            'The reason for the termination, such as Completed, Error, OOMKilled, ContainerCannotRun or ContainerStatusUnknown.',
+          ),
+        ),
         message: optional(Type.String()),
-        startedAt: optional(time('When it started.')),
-        finishedAt: optional(time('When it ended.')),
+        startedAt: optional(time('The time at which the container started.')),
+        finishedAt: optional(time('The time at which the container terminated.')),
         containerID: optional(Type.String()),
       }),
     ),
   },
-  { description: 'One of waiting, running and terminated.' },
+  { description: 'The state of a container. Only one of waiting, running and terminated is set.' },
 );
 
 const containerStatusShape = closedObject(
   {
     name: Type.String(),
-    ready: flag('Whether it runs and its readiness probe, if there is one, passes.'),
-    started: optional(flag('Whether it runs and its startup probe, if there is one, has passed.')),
-    restartCount: count('How often the agent started it again.'),
+    ready: flag('Whether the container is running and passes its readiness probe, if it has one.'),
+    started: optional(
+      flag('Whether the container is running and has passed its startup probe, if it has one.'),
+    ),
+    restartCount: count('The number of times that the node agent has restarted the container.'),
     state: withDefault(containerStateShape, {}),
     lastState: optional(containerStateShape),
     failedProbe: optional(
-      oneOf(['startup', 'liveness'], 'The probe for whose failure it was last ended; absent: for none.'),
+      oneOf(
+        ['startup', 'liveness'],
+        "The probe whose failure caused the container's last termination. Unset if it was not terminated because of a probe.",
+      ),
     ),
     resources: optional(resourcesShape),
-    allocatedResources: optional(quantities('Requests that are set aside for it on the node.')),
+    allocatedResources: optional(
+      quantities('The resource requests that are allocated to the container on the node.'),
+    ),
     cpus: optional(
-      text('Cores of its node that are its alone, such as 2-3 (agent flag --cpu-policy static).'),
+      text(
+        "The CPU cores assigned exclusively to the container, such as 2-3. Requires the node agent's --cpu-policy static.",
+      ),
     ),
     image: optional(Type.String()),
     imageID: optional(Type.String()),
     containerID: optional(Type.String()),
     pid: optional(
-      Type.Integer({ description: "Process id of the container's first process, in the node's namespace." }),
+      Type.Integer({ description: "The PID of the container's main process, in the node's PID namespace." }),
     ),
   },
-  { description: 'How one container is doing.' },
+  { description: 'The status of one container.' },
 );
 
-/** The structured answer to "why is it pending?". */
+/** A structured explanation of why a task is pending. */
 const pendingShape = closedObject(
   {
-    reason: text('One CamelCase word: Unschedulable, NoNodes, …'),
-    message: text('The same for people, in one line.'),
-    since: time('Since when it has been pending for this reason.'),
+    reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
+    message: text('A human-readable, one-line explanation.'),
+    since: time('The time since which the task has been pending for this reason.'),
     nodes: optional(
       closedObject({
-        total: count('Nodes looked at.'),
+        total: count('The number of nodes that the scheduler evaluated.'),
         rejected: list(
           closedObject({
-            filter: text('The plugin that said no.'),
-            reason: text('What it said.'),
-            count: count('How many nodes it said it of.'),
+            filter: text('The scheduler filter plugin that rejected the nodes.'),
+            reason: text('The reason that the plugin gave.'),
+            count: count('The number of nodes rejected for this reason.'),
           }),
-          'Rejections, grouped, most frequent first.',
+          'The rejections, grouped by plugin and reason, with the most frequent first.',
         ),
       }),
     ),
     closest: optional(
       closedObject({
-        node: text('The node that lacks the least.'),
-        short: stringMap('What it lacks, per resource.'),
+        node: text('The node that comes closest to fitting the task.'),
+        short: stringMap('The amount of each resource that the node is short of.'),
       }),
     ),
   },
-  { description: 'Why the task is not running yet.' },
+  { description: 'Explains why the task is still pending.' },
 );
 
 const usageShape = closedObject(
   {
-    time: time('When it was summed up. A steady task is not reported again.'),
-    windowSeconds: count('How long it was measured, at most five minutes.'),
-    p50: quantities('Half of the time it used no more: cpu, and memory as working set.'),
-    p95: quantities('19 of 20 measurements were no more.'),
-    p99: quantities('99 of 100 measurements were no more.'),
-    peak: quantities('The most that was measured.'),
+    time: time('The time at which the summary was computed. It is not updated while the usage stays steady.'),
+    windowSeconds: count('The length of the measurement window in seconds, at most five minutes.'),
+    p50: quantities('The median usage of cpu and memory. Memory is measured as the working set.'),
+    p95: quantities('The 95th percentile of usage.'),
+    p99: quantities('The 99th percentile of usage.'),
+    peak: quantities('The highest measured usage.'),
     containers: optional(
       list(
         closedObject({
           name: Type.String(),
-          p50: quantities('Half of the time it used no more.'),
-          p95: quantities('19 of 20 measurements were no more.'),
-          peak: quantities('The most that was measured.'),
+          p50: quantities('The median usage of the container.'),
+          p95: quantities("The 95th percentile of the container's usage."),
+          peak: quantities('The highest measured usage of the container.'),
         }),
-        'The same for each container that runs, where the task has several.',
+        'The usage of each running container. Set only if the task has more than one.',
         { mapKeys: ['name'] },
       ),
     ),
   },
-  { description: 'What the task has used lately.' },
+  { description: "A summary of the task's recent resource usage." },
 );
 
 export const taskStatusShape = closedObject(
   {
-    phase: withDefault(oneOf(taskPhases, 'Where the task is in its life.'), 'Pending'),
-    reason: optional(text('One CamelCase word: why it is in this phase (NodeLost, OOMKilled, Evicted, …).')),
+    phase: withDefault(oneOf(taskPhases, 'The lifecycle phase of the task.'), 'Pending'),
+    reason: optional(
+      text('A machine-readable CamelCase reason for the phase, such as NodeLost, OOMKilled or Evicted.'),
+    ),
     message: optional(Type.String()),
     conditions: optional(conditionsShape),
-    containerStatuses: optional(list(containerStatusShape, 'One per container.', { mapKeys: ['name'] })),
+    containerStatuses: optional(
+      list(containerStatusShape, 'The status of each container.', { mapKeys: ['name'] }),
+    ),
     ephemeralContainerStatuses: optional(
-      list(containerStatusShape, 'One per ephemeral container.', { mapKeys: ['name'] }),
+      list(containerStatusShape, 'The status of each ephemeral container.', { mapKeys: ['name'] }),
     ),
     initContainerStatuses: optional(
-      list(containerStatusShape, 'One per init container, in their order.', { mapKeys: ['name'] }),
+      list(containerStatusShape, 'The status of each init container, in the order of the spec.', {
+        mapKeys: ['name'],
+      }),
     ),
     pending: optional(pendingShape),
     nominatedNodeName: optional(
-      text('Node that room is being made on for the task; it is bound once those in its way have ended.'),
+      text(
+        'The node on which preemption is freeing capacity for this task. The task is bound once the preempted tasks have terminated.',
+      ),
     ),
     qosClass: optional(
       oneOf(
         ['Guaranteed', 'Burstable', 'BestEffort'],
-        'Who is the last, and the first, to go when memory runs out.',
+        'The quality of service class, derived from the requests and limits. When a node runs out of memory, BestEffort tasks are killed first and Guaranteed tasks last.',
       ),
     ),
     usage: optional(usageShape),
-    hostIP: optional(text('Address of the node.')),
+    hostIP: optional(text('The IP address of the node.')),
     hostIPs: optional(
-      list(Type.String(), 'The same, where the node has one of each IP family.', { maxItems: 2 }),
+      list(Type.String(), 'The IP addresses of the node, one per IP family on a dual-stack node.', {
+        maxItems: 2,
+      }),
     ),
     addresses: optional(
       list(
         Type.String(),
-        "Where its ports are reached: the node's address, or its own when it is isolated.",
+        "The IP addresses at which the task's ports are reachable: the node's addresses with host networking, and the task's own otherwise.",
         {
           maxItems: 2,
         },
       ),
     ),
-    startTime: optional(time('When the node took the task on.')),
-    finishTime: optional(time('When its last container ended.')),
+    startTime: optional(time('The time at which the node agent accepted the task.')),
+    finishTime: optional(time("The time at which the task's last container terminated.")),
     observedGeneration: optional(Type.Integer()),
     executorStatus: optional(
-      text('What its executor last said of it, or its node for that: a TaskStatus of Mesos, in JSON.'),
+      text(
+        "The last Mesos TaskStatus, as JSON, that the task's executor reported, or that the node agent reported on its behalf.",
+      ),
     ),
   },
-  { description: 'What is, as the node agent last reported it.' },
+  { description: 'The most recently observed state of the task, as reported by the node agent.' },
 );
 
 export const taskShape = objectShape(
   names.Task,
   { spec: taskSpecShape, status: withDefault(taskStatusShape, {}) },
-  'One instance of a job, placed on one node.',
+  'One instance of a job: a group of containers that run together on one node. The equivalent of a Kubernetes Pod.',
 );
 
 export type Task = Static<typeof taskShape>;

@@ -1,28 +1,32 @@
 /**
- * `spec.update.follow: settings`: each task says in an annotation which state of its ConfigMaps and Secrets it has, as of a
- * revision of the store. So tasks of one job can have different ones, and a change of them is a change of the template.
+ * Pins a task to specific versions of its ConfigMaps and Secrets, for jobs with `spec.update.follow:
+ * settings`. An annotation on each task records the store revision of each object. Tasks of one job can
+ * therefore use different versions, and a new version is rolled out as a template change.
  */
 import { taskReferences } from './task-references.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
-/** Of a template, and of its tasks: `configmap/conf@1234@2026-12-24T14:02:00Z secret/db@…` */
+/**
+ * Annotation on a template and its tasks that lists the pinned versions, such as
+ * `configmap/conf@1234@2026-12-24T14:02:00Z secret/db@…`.
+ */
 export const settingsAnnotation = 'gantry.dev/settings';
 
 export interface Pin {
-  /** As of which the content counts. */
+  /** The store revision at which the object's content is read. */
   revision: string;
-  /** When it was changed to that. */
+  /** The time at which the object was changed to this version. */
   time: string;
 }
 
-/** By `configmap/conf` and `secret/db`. */
+/** The pinned versions, keyed by object, such as `configmap/conf` or `secret/db`. */
 export type Pins = ReadonlyMap<string, Pin>;
 
 interface Annotated {
   annotations?: Readonly<Record<string, string>>;
 }
 
-/** What is written otherwise is no pin. */
+/** Parses the pinned versions from an annotation. Malformed entries are ignored. */
 export function pinsOf({ annotations = {} }: Annotated, annotation = settingsAnnotation): Map<string, Pin> {
   const text = annotations[annotation];
   if (!text) return new Map();
@@ -39,7 +43,10 @@ export function textOfPins(pins: Pins): string {
   return words.sort().join(' ');
 }
 
-/** Those whose change is one of the task. With what images are pulled is none of its settings. */
+/**
+ * Returns the ConfigMaps and Secrets whose changes trigger a rollout, as `configmap/NAME` and `secret/NAME`.
+ * Image pull secrets are excluded.
+ */
 export function settingsOf(spec: TemplateSpec): string[] {
   const { configMaps, secrets } = taskReferences({ ...spec, imagePullSecrets: [] });
   return [

@@ -1,6 +1,7 @@
 /**
- * What a task runs, in Kubernetes' PodSpec field names. Shared by Task and by Job's template, where the
- * fields that place one task (nodeName, job, index, attempt) are absent.
+ * Schema, defaults and validation for the spec fields shared by Task and the Job template, with the field
+ * names of the Kubernetes PodSpec. Fields specific to one task (nodeName, job, index and attempt) are not
+ * included.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -52,121 +53,164 @@ export {
 
 const tolerationShape = closedObject(
   {
-    key: optional(text('Taint key; absent with operator Exists tolerates everything.')),
-    operator: withDefault(oneOf(['Equal', 'Exists'], 'Exists ignores the value.'), 'Equal'),
-    value: optional(text('Taint value.')),
-    effect: optional(
-      oneOf(['NoSchedule', 'PreferNoSchedule', 'NoExecute'], 'Taint effect; absent matches all.'),
+    key: optional(
+      text(
+        'The taint key that the toleration applies to. If unset with the operator Exists, all taints are tolerated.',
+      ),
     ),
-    tolerationSeconds: optional(count('How long a NoExecute taint is tolerated.')),
+    operator: withDefault(
+      oneOf(
+        ['Equal', 'Exists'],
+        'Equal matches taints with the given value. Exists matches taints with any value.',
+      ),
+      'Equal',
+    ),
+    value: optional(text('The taint value that the toleration matches.')),
+    effect: optional(
+      oneOf(
+        ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
+        'The taint effect that the toleration matches. If unset, all effects match.',
+      ),
+    ),
+    tolerationSeconds: optional(
+      count('The number of seconds for which a NoExecute taint is tolerated before the task is evicted.'),
+    ),
   },
-  { description: 'A taint the task may live with.' },
+  { description: 'Allows the task to run on nodes that have a matching taint.' },
 );
 
-/** The fields a Job's template may set. */
+/** The spec fields that a Job's template may set. */
 export const templateSpecFields = {
-  containers: list(containerShape, "What runs; they share the task's life and network.", {
-    minItems: 1,
-    maxItems: 50,
-    mapKeys: ['name'],
-  }),
-  initContainers: optional(
-    list(initContainerShape, 'Run before the others, one after another, each to its success.', {
+  containers: list(
+    containerShape,
+    "The containers of the task. They share the task's lifecycle and network.",
+    {
+      minItems: 1,
       maxItems: 50,
       mapKeys: ['name'],
-    }),
+    },
+  ),
+  initContainers: optional(
+    list(
+      initContainerShape,
+      'Containers that run in order before the regular containers. Each must succeed before the next one starts.',
+      {
+        maxItems: 50,
+        mapKeys: ['name'],
+      },
+    ),
   ),
   securityContext: optional(taskSecurityShape),
   hostUsers: optional(
     choice(
-      "Whether user ids are the node's. Default: not for containers from images, where the node can do it.",
+      "Whether the containers use the node's user namespace. If unset, containers that run an image get their own user namespace on nodes that support it.",
     ),
   ),
   shareProcessNamespace: optional(
     flag(
-      "Whether its containers see each other's processes. They live in the namespace of the first, so that all are restarted when that one ends. Default: false.",
+      "If true, the containers can see each other's processes. They share the PID namespace of the first container, so all of them are restarted when it exits. Defaults to false.",
     ),
   ),
   imagePullSecrets: optional(
     list(
       closedObject({
-        name: withDefault(text('Secret of type kubernetes.io/dockerconfigjson, in the same namespace.'), ''),
+        name: withDefault(
+          text('The name of a Secret of type kubernetes.io/dockerconfigjson in the same namespace.'),
+          '',
+        ),
       }),
-      'Logins for the registries the images come from.',
+      "Secrets with the registry credentials for pulling the task's images.",
       { maxItems: 20, mapKeys: ['name'] },
     ),
   ),
-  serviceAccountName: optional(text('ServiceAccount its programs are at the API, in the same namespace.')),
-  automountServiceAccountToken: optional(
-    choice('Whether its containers find a token of that account. Default: true, with a serviceAccountName.'),
+  serviceAccountName: optional(
+    text('The ServiceAccount, in the same namespace, that the task uses to authenticate to the API server.'),
   ),
-  volumes: optional(list(volumeShape, 'Files containers may mount.', { maxItems: 100, mapKeys: ['name'] })),
+  automountServiceAccountToken: optional(
+    choice(
+      'Whether a service account token is mounted into the containers. Defaults to true if serviceAccountName is set.',
+    ),
+  ),
+  volumes: optional(
+    list(volumeShape, "The volumes that the task's containers can mount.", {
+      maxItems: 100,
+      mapKeys: ['name'],
+    }),
+  ),
   restartPolicy: optional(
     oneOf(
       ['Always', 'OnFailure', 'Never'],
-      'When the agent starts an ended container again. Default: Always in a Service, Never in a Batch job.',
+      'When the node agent restarts a container that has exited. Defaults to Always in a Service job and to Never in a Batch job.',
     ),
   ),
   terminationGracePeriodSeconds: withDefault(
-    count('Seconds between the stop signal and the kill.', { maximum: 86400 }),
+    count('The number of seconds between the stop signal and SIGKILL.', { maximum: 86400 }),
     30,
   ),
-  nodeSelector: optional(atomic(stringMap('Labels a node must have.'))),
+  nodeSelector: optional(
+    atomic(stringMap('The labels that a node must have for the task to be scheduled on it.')),
+  ),
   affinity: optional(affinityShape),
   topologySpreadConstraints: optional(spreadConstraintsShape),
-  tolerations: optional(list(tolerationShape, 'Taints the task may live with.')),
+  tolerations: optional(list(tolerationShape, 'The node taints that the task tolerates.')),
   schedulingGates: optional(
     list(
-      closedObject({ name: text('Name of the gate, as of a label.', { minLength: 1 }) }),
-      'What has to happen before the task is placed: whoever set a gate removes it.',
+      closedObject({ name: text('The name of the gate, in the format of a label key.', { minLength: 1 }) }),
+      'Gates that block scheduling. The task is not scheduled until each gate has been removed by the controller or user that added it.',
       { maxItems: 100, mapKeys: ['name'] },
     ),
   ),
   priorityClassName: optional(
-    text('PriorityClass of the task: monitoring, production, batch, best-effort or one of your own.'),
+    text('The PriorityClass of the task: monitoring, production, batch, best-effort or a custom class.'),
   ),
   lentRoom: optional(
     oneOf(
       ['Allowed', 'Never'],
-      'Whether a task of the bands batch and best-effort may use cpu and memory that others reserve and do not use. There it ends when they want them back. Default: Allowed for tasks of jobs, which are started again, otherwise Never.',
+      'Whether a task in the batch or best-effort band may run on reclaimed resources: cpu and memory that other tasks request but do not use. Such a task is evicted if those tasks need the resources back. Defaults to Allowed for tasks of a job, which restarts them, and to Never otherwise.',
     ),
   ),
   activeDeadlineSeconds: optional(
-    count('Seconds after which a task that still runs is ended, and has failed.', { minimum: 1 }),
+    count('The number of seconds that the task may run before it is terminated and marked as failed.', {
+      minimum: 1,
+    }),
   ),
   readinessGates: optional(
     list(
-      closedObject({ conditionType: text('Its type.', { minLength: 1 }) }),
-      'Further conditions, set by others, that must hold for a task to be ready.',
+      closedObject({
+        conditionType: text("The type of a condition in the task's status.", { minLength: 1 }),
+      }),
+      'Additional conditions, set by external controllers, that must be True for the task to be ready.',
       { maxItems: 100 },
     ),
   ),
-  schedulerName: withDefault(text('Which scheduler places the task.'), defaultScheduler),
+  schedulerName: withDefault(text('The name of the scheduler that schedules the task.'), defaultScheduler),
   hostNetwork: optional(
     choice(
-      'true: the task shares the address and the ports of its node. false: it has a network and an address of its own. Default: true, unless the namespace forbids host networking.',
+      "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking.",
     ),
   ),
   ...taskNameFields,
 };
 
 export const templateSpecShape = closedObject(templateSpecFields, {
-  description: 'What a task of the job runs.',
+  description: "The spec of each of the job's tasks.",
 });
 
 export type TemplateSpec = Static<typeof templateSpecShape>;
 export type Toleration = Static<typeof tolerationShape>;
 
-/** Fills in what depends on other fields: requests default to limits. */
+/**
+ * Applies the defaults that depend on other fields, such as requests that default to limits. Mutates `spec`.
+ */
 export function defaultTemplateSpec(spec: TemplateSpec): void {
   for (const container of [...spec.containers, ...(spec.initContainers ?? [])]) {
     const { requests, limits } = container.resources;
     if (limits) container.resources.requests = { ...schedulable(limits), ...requests };
   }
-  // `emptyDir:` without braces.
+  // A volume without a source is an emptyDir. This happens when YAML has `emptyDir:` without `{}`.
   for (const volume of spec.volumes ?? [])
     if (Object.keys(volume).every((field) => field === 'name')) volume.emptyDir = {};
-  // Kubernetes writes 0 where none is said.
+  // Kubernetes serializes an unset divisor as 0.
   for (const ref of resourceFieldRefs(spec)) if (ref.divisor === '0') delete ref.divisor;
 }
 
@@ -187,7 +231,10 @@ function resourceFieldRefs({
   return [...variables, ...files].flatMap((source) => source?.resourceFieldRef ?? []);
 }
 
-/** `pids` is a limit of the kernel, not something a scheduler sets aside. */
+/**
+ * Returns the limits that can also be requests. `pids` is only enforced by the kernel and is not allocated by
+ * the scheduler.
+ */
 function schedulable(limits: Record<string, string>): Record<string, string> {
   const { pids: _pids, ...rest } = limits;
   return rest;
@@ -195,7 +242,7 @@ function schedulable(limits: Record<string, string>): Record<string, string> {
 
 type Gated = Pick<TemplateSpec, 'schedulingGates'>;
 
-/** Of a change: gates may go, and none may come. */
+/** Rejects an update that adds a scheduling gate. Gates can only be removed. */
 export function addedGateCauses(
   { schedulingGates = [] }: Gated,
   { schedulingGates: before = [] }: Gated,
@@ -206,14 +253,16 @@ export function addedGateCauses(
       : [
           {
             field: `spec.schedulingGates[${at}]`,
-            message: 'a gate can be removed, and none be added',
+            message: 'scheduling gates can only be removed, not added, after the task is created',
             reason: 'FieldValueForbidden' as const,
           },
         ],
   );
 }
 
-/** Rules between the fields of a template; `path` is where it stands in the object. */
+/**
+ * Validates a task spec or template beyond its schema. `path` is the field path of the spec in its object.
+ */
 export function validateTemplateSpec(spec: TemplateSpec, path: string): Cause[] {
   const inits = spec.initContainers ?? [];
   return [
@@ -255,7 +304,10 @@ function validateFiles(spec: TemplateSpec, path: string): Cause[] {
   ];
 }
 
-/** Statuses and logs are found by a container's name: it is one's own among all. */
+/**
+ * Checks that init container names are unique across all containers, because statuses and logs are looked up
+ * by container name.
+ */
 function initNameClashes({ containers, initContainers = [] }: TemplateSpec, path: string): Cause[] {
   const taken = new Set(containers.map(({ name }) => name));
   return initContainers.flatMap(({ name }, index): Cause[] => {
@@ -266,7 +318,10 @@ function initNameClashes({ containers, initContainers = [] }: TemplateSpec, path
   });
 }
 
-/** Two containers on the same node port can never both have it. One may give its port two names. */
+/**
+ * Rejects host ports that two containers both claim. A single container may list the same port twice under
+ * different names.
+ */
 function hostPortClashes(spec: TemplateSpec, path: string): Cause[] {
   const taken: { key: string; by: Container }[] = [];
   return spec.containers.flatMap((container, c) =>
@@ -278,7 +333,7 @@ function hostPortClashes(spec: TemplateSpec, path: string): Cause[] {
       );
       taken.push({ key, by: container });
       const field = `${path}.containers[${c}].ports[${p}]`;
-      return isTaken ? [{ field, message: `port ${key} is used twice in this task` }] : [];
+      return isTaken ? [{ field, message: `host port ${key} is used more than once in this task` }] : [];
     }),
   );
 }
@@ -289,16 +344,16 @@ function validateTolerations(spec: TemplateSpec, path: string): Cause[] {
     if (toleration.operator === 'Exists' && toleration.value)
       return [{ field: `${field}.value`, message: 'must be empty when operator is Exists' }];
     if (toleration.key === undefined && toleration.operator !== 'Exists')
-      return [{ field: `${field}.operator`, message: 'must be Exists when key is absent' }];
+      return [{ field: `${field}.operator`, message: 'must be Exists when key is not set' }];
     return [];
   });
 }
 
-/** Of several devices only whole ones. */
+/** Checks that a request for more than one GPU is for whole GPUs. */
 function validateDevices(spec: TemplateSpec, path: string): Cause[] {
   const milli = taskRequests(spec)[gpuMilli] ?? 0;
   if (milli <= wholeDevice || milli % wholeDevice === 0) return [];
-  const message = `${gpuMilli} of all containers is ${milli}: more than ${wholeDevice} must be a multiple of it`;
+  const message = `the containers request ${milli} ${gpuMilli} in total; a request above ${wholeDevice} must be a multiple of ${wholeDevice} (whole GPUs)`;
   return [{ field: `${path}.containers`, message }];
 }
 

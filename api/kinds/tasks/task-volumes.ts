@@ -1,7 +1,4 @@
-/**
- * Files and variables a task gets from outside its images: volumes, where containers mount them, and
- * environment variables that tell of the task itself.
- */
+/** Schemas and validation for a task's volumes, volume mounts and environment variables. */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -31,16 +28,20 @@ const itemsField = {
   items: optional(
     list(
       closedObject({
-        key: text('Key of the data.'),
-        path: text('Relative path of its file.'),
-        mode: optional(fileMode('Permissions of the file; default is defaultMode.')),
+        key: text('The key to project.'),
+        path: text('The path of the file for this key, relative to the mount point.'),
+        mode: optional(fileMode('The permission bits of the file. Defaults to defaultMode.')),
       }),
-      'Which keys, and where; default is every key under its own name.',
+      'The keys to project, and the path of each. If unset, every key becomes a file of the same name.',
     ),
   ),
 };
-const modeField = { defaultMode: withDefault(fileMode('Permissions of the files.'), 0o644) };
-const optionalField = { optional: optional(flag('Whether the task runs without it.')) };
+const modeField = { defaultMode: withDefault(fileMode('The default permission bits of the files.'), 0o644) };
+const optionalField = {
+  optional: optional(
+    flag('If true, the task starts even if the object or one of the listed keys does not exist.'),
+  ),
+};
 const projectionFields = { ...itemsField, ...modeField, ...optionalField };
 
 const hostPathTypes = [
@@ -56,137 +57,177 @@ const hostPathTypes = [
 export type HostPathType = (typeof hostPathTypes)[number];
 
 const projectedObject = (description: string) =>
-  optional(closedObject({ name: text('Its name.'), ...itemsField, ...optionalField }, { description }));
+  optional(
+    closedObject(
+      { name: text('The name of the ConfigMap or Secret.'), ...itemsField, ...optionalField },
+      { description },
+    ),
+  );
 
 const projectedSourceShape = closedObject({
-  configMap: projectedObject('A file for every key of a ConfigMap.'),
-  secret: projectedObject('A file for every key of a Secret.'),
+  configMap: projectedObject('Projects the keys of a ConfigMap as files.'),
+  secret: projectedObject('Projects the keys of a Secret as files.'),
   downwardAPI: optional(
     closedObject(
       { items: optional(downwardItemsShape) },
-      { description: 'What the task is told of itself.' },
+      { description: 'Projects fields and resources of the task as files (the downward API).' },
     ),
   ),
   ...credentialFields,
 });
 
 export const volumeShape = closedObject({
-  name: text('Unique among the volumes of the task, a DNS label.'),
+  name: text('The name of the volume. Must be a DNS label and unique within the task.'),
   emptyDir: optional(
     closedObject(
       {
-        medium: optional(oneOf(['', 'Memory'], 'Memory: a tmpfs, counted as memory of who writes it.')),
+        medium: optional(
+          oneOf(
+            ['', 'Memory'],
+            'The storage medium. If set to Memory, the volume is a tmpfs, and its files count against the memory of the container that writes them.',
+          ),
+        ),
         sizeLimit: optional(
-          quantity('How much fits in; a task that has more in it on disk is evicted. 0: no limit.'),
+          quantity(
+            'The maximum size of the volume. A task that exceeds it in a disk-backed volume is evicted. 0 means no limit.',
+          ),
         ),
       },
-      { description: 'An empty directory that lives as long as the task on its node.' },
+      {
+        description:
+          'A temporary directory that is initially empty and exists for as long as the task does on its node.',
+      },
     ),
   ),
   hostPath: optional(
     closedObject(
       {
-        path: text('Absolute path on the node, within what its agent allows (--allow-host-path).'),
+        path: text(
+          "The absolute path on the node. It must be under a path that the node agent's --allow-host-path flag allows.",
+        ),
         type: optional(
           oneOf(
             hostPathTypes,
-            'What must be there. …OrCreate: an empty one is made where its node lets tasks write.',
+            'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there.',
           ),
         ),
       },
-      { description: 'A directory or file of the node.' },
+      { description: "A file or directory from the node's filesystem." },
     ),
   ),
   configMap: optional(
     closedObject(
-      { name: text('Name of the ConfigMap.'), ...projectionFields },
-      { description: 'A file for every key of a ConfigMap, following its changes; read-only.' },
+      { name: text('The name of the ConfigMap.'), ...projectionFields },
+      {
+        description:
+          'A read-only volume with a file for each key of a ConfigMap. The files are updated when the ConfigMap changes.',
+      },
     ),
   ),
   secret: optional(
     closedObject(
-      { secretName: text('Name of the Secret.'), ...projectionFields },
-      { description: 'A file for every key of a Secret, in memory only, following its changes; read-only.' },
+      { secretName: text('The name of the Secret.'), ...projectionFields },
+      {
+        description:
+          'A read-only, memory-backed volume with a file for each key of a Secret. The files are updated when the Secret changes.',
+      },
     ),
   ),
   downwardAPI: optional(
     closedObject(
       { items: optional(downwardItemsShape), ...modeField },
-      { description: 'Files that tell of the task itself, following its changes; read-only.' },
+      {
+        description:
+          'A read-only volume that exposes fields and resources of the task as files. The files are updated when the task changes.',
+      },
     ),
   ),
   persistentVolumeClaim: optional(
     closedObject(
       {
-        claimName: text('Name of the claim, in the same namespace.'),
-        readOnly: optional(flag('Whether no container can write.')),
+        claimName: text('The name of a PersistentVolumeClaim in the same namespace.'),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
       },
-      { description: 'A volume that outlives the task; the task goes where it is.' },
+      {
+        description:
+          'A persistent volume that outlives the task. The task is scheduled on a node that has the volume.',
+      },
     ),
   ),
   foreign: optional(
     text(
-      'A kind of volume of Kubernetes that nodes do not have, such as nfs: containers that mount it wait.',
+      'The name of a Kubernetes volume type that Gantry does not support, such as nfs. Containers that mount the volume do not start.',
     ),
   ),
   projected: optional(
     closedObject(
       {
         sources: withDefault(
-          list(projectedSourceShape, 'What is in it; the last wins.', { maxItems: 100 }),
+          list(
+            projectedSourceShape,
+            'The sources to project. If several write the same path, the last one wins.',
+            { maxItems: 100 },
+          ),
           [],
         ),
         ...modeField,
       },
-      { description: 'Several sources in one directory; read-only.' },
+      { description: 'A read-only volume that combines several sources in one directory.' },
     ),
   ),
 });
 
 export const volumeMountShape = closedObject({
-  name: text('Name of the volume.'),
-  mountPath: text('Absolute path in the container.'),
-  readOnly: withDefault(flag('Whether the container cannot write.'), false),
-  subPath: optional(text('Path within the volume; symbolic links in it are refused.')),
+  name: text('The name of a volume of the task.'),
+  mountPath: text('The absolute path in the container at which the volume is mounted.'),
+  readOnly: withDefault(flag('If true, the volume is mounted read-only.'), false),
+  subPath: optional(
+    text('A path within the volume to mount instead of its root. It must not contain symbolic links.'),
+  ),
   subPathExpr: optional(
-    text('The same with variables of the container: $(NAME) stands for the value of NAME.'),
+    text(
+      "Like subPath, but each $(NAME) is replaced with the value of the container's environment variable NAME.",
+    ),
   ),
 });
 
 const keyRefShape = (description: string) =>
   closedObject(
     {
-      name: text('Name of the object.'),
-      key: text('Key of its data.'),
-      optional: optional(flag('Whether the task runs without it.')),
+      name: text('The name of the ConfigMap or Secret.'),
+      key: text('The key to select.'),
+      optional: optional(flag('If true, the task starts even if the object or the key does not exist.')),
     },
     { description },
   );
 
 const objectRefShape = (description: string) =>
   closedObject(
-    { name: text('Name of the object.'), optional: optional(flag('Whether the task runs without it.')) },
+    {
+      name: text('The name of the ConfigMap or Secret.'),
+      optional: optional(flag('If true, the task starts even if the object does not exist.')),
+    },
     { description },
   );
 
 export const envFromShape = closedObject({
-  prefix: optional(text('Stands before every name.')),
-  configMapRef: optional(objectRefShape('Every key of a ConfigMap.')),
-  secretRef: optional(objectRefShape('Every key of a Secret.')),
+  prefix: optional(text('A prefix to add to the name of each environment variable.')),
+  configMapRef: optional(objectRefShape('A ConfigMap whose keys all become environment variables.')),
+  secretRef: optional(objectRefShape('A Secret whose keys all become environment variables.')),
 });
 
 export const envShape = closedObject({
-  name: text('Name of the variable.'),
-  value: withDefault(text('Its value.'), ''),
+  name: text('The name of the environment variable.'),
+  value: withDefault(text('The value of the environment variable.'), ''),
   valueFrom: optional(
     closedObject(
       {
         fieldRef: optional(fieldRefShape),
-        configMapKeyRef: optional(keyRefShape('A key of a ConfigMap.')),
-        secretKeyRef: optional(keyRefShape('A key of a Secret.')),
+        configMapKeyRef: optional(keyRefShape('Selects a key of a ConfigMap.')),
+        secretKeyRef: optional(keyRefShape('Selects a key of a Secret.')),
         resourceFieldRef: optional(resourceFieldRefShape),
       },
-      { description: 'Where the value is taken from.' },
+      { description: 'The source of the value. Cannot be used if value is not empty.' },
     ),
   ),
 });
@@ -232,13 +273,15 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
   if (emptyDir?.sizeLimit !== undefined && parseQuantity(emptyDir.sizeLimit).nano < 0n)
     return [{ field: `${path}.emptyDir.sizeLimit`, message: 'must be greater than or equal to 0' }];
   if (hostPath && hostPath.path !== '/' && !isPlainPath(hostPath.path))
-    return [{ field: `${path}.hostPath.path`, message: 'must be an absolute path without ..' }];
+    return [
+      { field: `${path}.hostPath.path`, message: "must be an absolute path and must not contain '..'" },
+    ];
   return [];
 }
 
 function validateProjectedSource(source: ProjectedSource, path: string): Cause[] {
   const given = Object.values(source).filter((each) => each !== undefined).length;
-  if (given > 1) return [{ field: path, message: `must have one source, has ${given}` }];
+  if (given > 1) return [{ field: path, message: `must specify only one source, but has ${given}` }];
   const { configMap, secret, downwardAPI, serviceAccountToken, podCertificate, clusterTrustBundle } = source;
   if (podCertificate) {
     const files = certificateFiles(podCertificate);
@@ -260,11 +303,14 @@ function validateDownward(items: readonly DownwardItem[], path: string): Cause[]
   return [...paths, ...validateDownwardItems(items, path)];
 }
 
-/** Names that begin with two dots are the agent's own: it swaps the content by them. */
+/**
+ * Validates a file path within a volume. Names that start with two dots are reserved for the node agent,
+ * which uses them to update the volume's content atomically.
+ */
 function pathCauses(path: string, field: string): Cause[] {
   return isRelativePath(path) && !path.startsWith('..')
     ? []
-    : [{ field, message: 'must be a relative path without ..' }];
+    : [{ field, message: "must be a relative path, and must not contain or start with '..'" }];
 }
 
 function validateProjection(
@@ -281,7 +327,8 @@ function validateProjection(
     if (keyProblem) causes.push({ field: `${at}.key`, message: keyProblem });
     const pathProblems = pathCauses(item.path, `${at}.path`);
     if (pathProblems.length > 0) causes.push(...pathProblems);
-    else if (taken.has(item.path)) causes.push({ field: `${at}.path`, message: 'is used twice' });
+    else if (taken.has(item.path))
+      causes.push({ field: `${at}.path`, message: 'must be unique; another item has the same path' });
     taken.add(item.path);
   }
   return causes;
@@ -293,7 +340,10 @@ interface MountingContainer {
   env?: EnvVariable[];
 }
 
-/** The mounts and the variables of one container; `volumes` are those of its task. */
+/**
+ * Validates the volume mounts and environment variables of one container. `volumes` are the volumes of its
+ * task.
+ */
 export function validateContainerFiles(
   { volumeMounts = [], env = [], envFrom = [] }: MountingContainer,
   volumes: readonly Volume[],
@@ -330,16 +380,19 @@ function validateMount(
   if (!isPlainPath(mountPath))
     causes.push({
       field: `${path}.mountPath`,
-      message: 'must be an absolute path without .., and not / itself',
+      message: "must be an absolute path other than '/', and must not contain '..'",
     });
   else if (/^\/(proc|sys)(\/|$)/.test(mountPath))
     causes.push({
       field: `${path}.mountPath`,
-      message: 'must not hide what the kernel shows in /proc and /sys',
+      message: 'must not be /proc, /sys or a path below them',
     });
   for (const [field, within] of Object.entries({ subPath, subPathExpr }))
     if (within !== undefined && !isRelativePath(within))
-      causes.push({ field: `${path}.${field}`, message: 'must be a relative path without ..' });
+      causes.push({
+        field: `${path}.${field}`,
+        message: "must be a relative path and must not contain '..'",
+      });
   if (subPath !== undefined && subPathExpr !== undefined)
     causes.push({ field: `${path}.subPathExpr`, message: 'cannot be set together with subPath' });
   return causes;
@@ -349,10 +402,18 @@ function validateEnvSource({ prefix = '', configMapRef, secretRef }: EnvSource, 
   const given = [configMapRef, secretRef].filter((ref) => ref !== undefined);
   if (given.length !== 1)
     return [
-      { field: path, message: `must have exactly one of configMapRef and secretRef, has ${given.length}` },
+      {
+        field: path,
+        message: `must specify exactly one of configMapRef and secretRef, but has ${given.length}`,
+      },
     ];
   if (prefix !== '' && !/^[A-Za-z_.-][A-Za-z0-9_.-]*$/.test(prefix))
-    return [{ field: `${path}.prefix`, message: 'cannot begin the name of a variable' }];
+    return [
+      {
+        field: `${path}.prefix`,
+        message: "must consist of alphanumeric characters, '_', '-' or '.', and must not start with a digit",
+      },
+    ];
   return objectNameCauses(
     given[0]?.name ?? '',
     `${path}.${configMapRef ? 'configMapRef' : 'secretRef'}.name`,
@@ -368,7 +429,7 @@ function validateVariable({ value, valueFrom }: EnvVariable, path: string): Caus
   if (!valueFrom) return [];
   const given = Object.values(valueFrom).filter((source) => source !== undefined).length;
   if (given !== 1)
-    return [{ field: `${path}.valueFrom`, message: `must have exactly one source, has ${given}` }];
+    return [{ field: `${path}.valueFrom`, message: `must specify exactly one source, but has ${given}` }];
   if (value !== '')
     return [
       {

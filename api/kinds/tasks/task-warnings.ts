@@ -1,6 +1,6 @@
 /**
- * What is let in and is probably not what was meant: whoever writes it is told, as by Kubernetes, and it goes on.
- * Pure; expects a spec that is valid.
+ * API warnings for task specs that are valid but probably not what the user intended. As in Kubernetes, the
+ * request succeeds and the client receives the warnings. Pure functions that expect a validated spec.
  */
 import { parseQuantity } from '../../meta/quantity.ts';
 import { renamedLabels } from '../nodes/node-labels.ts';
@@ -10,7 +10,7 @@ import type { Container } from './task-container.ts';
 import { probeKinds } from './task-probes.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
-/** `path`: where the spec stands in its object. */
+/** Returns all warnings for a task spec. `path` is the field path of the spec in its object. */
 export function specWarnings(spec: TemplateSpec, path: string): string[] {
   const { containers, initContainers = [], imagePullSecrets = [], volumes = [] } = spec;
   const ofContainers = (list: readonly Container[], field: string): string[] =>
@@ -23,7 +23,9 @@ export function specWarnings(spec: TemplateSpec, path: string): string[] {
     ...volumes.flatMap(({ foreign }, index) =>
       foreign === undefined
         ? []
-        : [`${path}.volumes[${index}].${foreign}: nodes have no such volumes: containers that mount it wait`],
+        : [
+            `${path}.volumes[${index}].${foreign}: this volume type is not supported, so containers that mount it will not start`,
+          ],
     ),
     ...ofContainers(initContainers, 'initContainers'),
     ...ofContainers(containers, 'containers'),
@@ -56,19 +58,22 @@ function containerWarnings(container: Container, path: string): string[] {
   return [...fractions, ...hidden, ...probeWarnings(container, path)];
 }
 
-/** A probe by a name that no port has fails whenever it is made. */
+/** Warns about probes that refer to an undeclared port name, because such a probe always fails. */
 function probeWarnings(container: Container, path: string): string[] {
   const { ports = [] } = container;
   return probeKinds.flatMap((kind) =>
     (['httpGet', 'tcpSocket'] as const).flatMap((action) => {
       const port = container[`${kind}Probe`]?.[action]?.port;
       if (typeof port !== 'string' || ports.some(({ name }) => name === port)) return [];
-      return [`${path}.${kind}Probe.${action}.port: the container has no port named ${port}`];
+      return [`${path}.${kind}Probe.${action}.port: the container has no port named "${port}"`];
     }),
   );
 }
 
-/** Containers of a task share a network: two of them cannot listen on one port. */
+/**
+ * Warns about duplicate ports. The containers of a task share a network, so two of them cannot listen on the
+ * same port.
+ */
 function portWarnings(containers: readonly Container[], path: string): string[] {
   const places = new Map<string, string>();
   return containers.flatMap(({ ports = [] }, c) =>
@@ -114,5 +119,7 @@ function termWarnings({ matchExpressions = [] }: NodeSelectorTerm, path: string)
 
 function oldLabel(key: string, field: string): string[] {
   const name = Object.hasOwn(renamedLabels, key) ? renamedLabels[key] : undefined;
-  return name === undefined ? [] : [`${field}: ${key} is an old name: use ${JSON.stringify(name)} instead`];
+  return name === undefined
+    ? []
+    : [`${field}: the label ${key} is deprecated; use ${JSON.stringify(name)} instead`];
 }

@@ -1,8 +1,8 @@
 /**
- * Task: one instance of a job, placed on one node. What runs.
+ * Task is one instance of a job: a group of containers that run together on one node.
  *
- *   Pending ──▶ Running ──▶ Succeeded | Failed      (terminal; resources are free from here on)
- *      └───────────┴──▶ Unknown ──▶ any of the others (the node cannot be heard)
+ *   Pending ──▶ Running ──▶ Succeeded | Failed      (terminal; the task's resources are released)
+ *      └───────────┴──▶ Unknown ──▶ any other phase (Unknown: the node is unreachable)
  */
 import { isDeepStrictEqual } from 'node:util';
 import { JsonMemo } from '../../../lib/memo.ts';
@@ -25,7 +25,8 @@ export { isTerminal, type TaskPhase, taskPhases, taskTransitions };
 
 export const taskKind = defineKind<Task>({
   ...names.Task,
-  description: 'One instance of a job, placed on one node.',
+  description:
+    'One instance of a job: a group of containers that run together on one node. The equivalent of a Kubernetes Pod.',
   schema: taskShape,
   statusSubresource: true,
   selectableFields: {
@@ -36,24 +37,29 @@ export const taskKind = defineKind<Task>({
   },
   columns: [
     nameColumn,
-    { name: 'Ready', type: 'string', description: 'Containers that run, of all.', cell: readyCell },
+    {
+      name: 'Ready',
+      type: 'string',
+      description: 'The number of ready containers out of the total.',
+      cell: readyCell,
+    },
     {
       name: 'Status',
       type: 'string',
-      description: 'Phase, or the reason that matters more.',
+      description: 'The phase of the task, or a more specific reason such as CrashLoopBackOff.',
       cell: statusCell,
     },
     {
       name: 'Restarts',
       type: 'integer',
-      description: 'Restarts of its containers.',
+      description: 'The total number of container restarts.',
       cell: ({ status }) =>
         (status.containerStatuses ?? []).reduce((sum, { restartCount }) => sum + restartCount, 0),
     },
     {
       name: 'Node',
       type: 'string',
-      description: 'Node it is bound to.',
+      description: 'The node that the task is bound to.',
       cell: ({ spec }) => spec.nodeName ?? '<none>',
     },
     ageColumn,
@@ -61,21 +67,21 @@ export const taskKind = defineKind<Task>({
       name: 'Job',
       type: 'string',
       priority: 1,
-      description: 'Job it belongs to.',
+      description: 'The job that the task belongs to.',
       cell: ({ spec }) => spec.job ?? '<none>',
     },
     {
       name: 'IP',
       type: 'string',
       priority: 1,
-      description: 'Address of its ports.',
+      description: "The IP address at which the task's ports are reachable.",
       cell: ({ status }) => status.addresses?.[0] ?? status.hostIP ?? '<none>',
     },
     {
       name: 'Why',
       type: 'string',
       priority: 1,
-      description: 'Why it does not run.',
+      description: 'The reason why the task is not running.',
       cell: ({ status }) => whyNotRunning(status) ?? '',
     },
   ],
@@ -99,21 +105,24 @@ export const taskKind = defineKind<Task>({
       return phaseTransitionCauses(task.status.phase, old.status.phase);
     },
     gracePeriodSeconds: ({ spec, status }) =>
-      // Of a unit nothing runs that would have to be stopped.
+      // A reservation unit runs no processes, so it needs no grace period.
       spec.nodeName === undefined || spec.reservation !== undefined || isTerminal(status.phase)
         ? 0
         : Math.max(1, spec.terminationGracePeriodSeconds),
   },
 });
 
-/** It is written with the Pod: a write of the task neither brings it nor takes it away. */
+/**
+ * Preserves the annotation that stores Pod-only fields. Only writes through the Pod API may set or remove it,
+ * never writes to the Task.
+ */
 function carryPodAnnotation({ metadata }: Task, old: Task | undefined): void {
   const own = old?.metadata.annotations?.[podAnnotation];
   if (own !== undefined) metadata.annotations = { ...metadata.annotations, [podAnnotation]: own };
   else if (old || metadata.uid === undefined) delete metadata.annotations?.[podAnnotation];
 }
 
-/** What a person wants to read in the STATUS column. */
+/** Returns the STATUS column of a task: the most informative reason, or else its phase. */
 export function statusCell({ metadata, spec, status }: Task): string {
   if (metadata.deletionTimestamp) return status.phase === 'Unknown' ? 'Unknown' : 'Terminating';
   const initial = initialCell(status);
@@ -124,7 +133,8 @@ export function statusCell({ metadata, spec, status }: Task): string {
   ]);
   const reason = reasons.find((word) => word !== undefined && word !== 'Completed');
   if (status.phase === 'Succeeded') return 'Succeeded';
-  // Containers that are ended for a reason of the node's know only that they were killed.
+  // When the node kills a task, its containers report only `Error`. Prefer the task's reason, such as
+  // Evicted.
   if (reason === 'Error' && status.phase === 'Failed') return status.reason ?? reason;
   if (reason) return reason;
   if (spec.reservation !== undefined && spec.nodeName !== undefined) return 'Reserved';
@@ -136,7 +146,10 @@ function pendingCell({ schedulingGates = [] }: TaskSpec): string {
   return schedulingGates.length > 0 ? 'SchedulingGated' : 'Pending';
 }
 
-/** kubectl's words while init containers have not all done their part: `Init:0/2`, `Init:Error`. */
+/**
+ * Returns the kubectl-style status of a task whose init containers have not finished, such as `Init:0/2` or
+ * `Init:Error`.
+ */
 function initialCell(status: Task['status']): string | undefined {
   const { phase, conditions, initContainerStatuses: all = [] } = status;
   if (phase === 'Running' || phase === 'Succeeded' || isConditionTrue(conditions, 'Initialized'))
@@ -167,7 +180,7 @@ function validateTask(task: Task, old?: Task): Cause[] {
     causes.push({
       field: 'spec',
       message:
-        'a task cannot be changed after creation (only images and tolerations can, and gates be removed); change the template of its job instead',
+        'task updates may only change images, tolerations and activeDeadlineSeconds, or remove scheduling gates; change the template of the job instead',
       reason: 'FieldValueForbidden',
     });
   }
@@ -179,7 +192,7 @@ function phaseTransitionCauses(next: TaskPhase, previous: TaskPhase): Cause[] {
   return [
     {
       field: 'status.phase',
-      message: `a task that is ${previous} cannot become ${next}`,
+      message: `the phase cannot change from ${previous} to ${next}`,
       reason: 'FieldValueForbidden',
     },
   ];

@@ -1,6 +1,6 @@
 /**
- * The tasks of a node, by an index of a cache of tasks. An index of the same name replaces the one before it, and controllers
- * share their caches: so whoever reads this one adds it from here.
+ * The informer index of tasks by node name. Controllers share their caches, and an index replaces any earlier
+ * one of the same name, so every controller that uses this index must register this definition.
  */
 import type { Task } from './task.ts';
 

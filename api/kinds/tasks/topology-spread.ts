@@ -1,4 +1,7 @@
-/** `topologySpreadConstraints` of a task's spec, as PodSpec has them: how unevenly like tasks may lie over domains. */
+/**
+ * Schema and validation for `topologySpreadConstraints`, which control how evenly matching tasks are spread
+ * across topology domains, as in the Kubernetes PodSpec.
+ */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
@@ -18,36 +21,55 @@ const inclusionPolicies = ['Honor', 'Ignore'] as const;
 
 const spreadConstraintShape = closedObject(
   {
-    maxSkew: count('By how many tasks a domain may exceed the one with the fewest.', { minimum: 1 }),
-    topologyKey: text('Label of nodes: nodes of one value are one domain.', { minLength: 1 }),
+    maxSkew: count(
+      'The maximum allowed difference between the number of matching tasks in a domain and the number in the domain with the fewest.',
+      { minimum: 1 },
+    ),
+    topologyKey: text(
+      'The node label that defines the topology domains. Nodes with the same value of this label are in the same domain.',
+      { minLength: 1 },
+    ),
     whenUnsatisfiable: oneOf(
       ['DoNotSchedule', 'ScheduleAnyway'],
-      'Whether the task waits, or goes where the skew is least.',
+      'What to do if the constraint cannot be satisfied. DoNotSchedule keeps the task pending. ScheduleAnyway prefers the nodes that minimize the skew.',
     ),
     labelSelector: optional(labelSelectorShape),
     matchLabelKeys: optional(
-      list(Type.String(), "Labels whose values must be equal to this task's for a task to count.", {
-        maxItems: 32,
-      }),
+      list(
+        Type.String(),
+        'Label keys for which another task must have the same value as this task in order to be counted.',
+        {
+          maxItems: 32,
+        },
+      ),
     ),
     minDomains: optional(
-      count('With fewer domains than this, the fewest tasks in a domain count as 0.', { minimum: 1 }),
+      count(
+        'The minimum number of eligible domains. If there are fewer, the skew is computed as if an empty domain existed.',
+        { minimum: 1 },
+      ),
     ),
     nodeAffinityPolicy: withDefault(
-      oneOf(inclusionPolicies, "Honor: nodes the task's selector and affinity exclude do not count."),
+      oneOf(
+        inclusionPolicies,
+        "Whether nodes that the task's nodeSelector and node affinity exclude are left out (Honor) or included (Ignore) when the skew is computed.",
+      ),
       'Honor',
     ),
     nodeTaintsPolicy: withDefault(
-      oneOf(inclusionPolicies, 'Honor: nodes with taints the task does not tolerate do not count.'),
+      oneOf(
+        inclusionPolicies,
+        'Whether nodes with taints that the task does not tolerate are left out (Honor) or included (Ignore) when the skew is computed.',
+      ),
       'Ignore',
     ),
   },
-  { description: 'How unevenly like tasks may lie over domains.' },
+  { description: 'Limits how unevenly matching tasks may be spread across topology domains.' },
 );
 
 export const spreadConstraintsShape = list(
   spreadConstraintShape,
-  'How tasks like this one lie over failure domains; all must hold.',
+  'How matching tasks are spread across topology domains, such as zones. All constraints must be satisfied.',
   { maxItems: 16, mapKeys: ['topologyKey', 'whenUnsatisfiable'] },
 );
 
@@ -67,7 +89,7 @@ export function validateSpread(constraints: readonly SpreadConstraint[] = [], pa
     if (minDomains !== undefined && whenUnsatisfiable !== 'DoNotSchedule')
       causes.push({
         field: `${field}.minDomains`,
-        message: 'can only be set when whenUnsatisfiable is DoNotSchedule',
+        message: 'may only be set when whenUnsatisfiable is DoNotSchedule',
       });
     return [
       ...causes,

@@ -48,7 +48,7 @@ describe('a job', () => {
   test('whose gang is larger than what may be there at once would never start', () => {
     expect(causes(job({ completions: 4, gang: { minMember: 4 } }))).toEqual([]);
     expect(causes(job({ completions: 4, parallelism: 3, gang: { minMember: 4 } }))).toEqual([
-      'spec.gang.minMember: must not exceed 3, the tasks that may be there at once: none would ever start',
+      'spec.gang.minMember: must be less than or equal to the number of tasks that may run concurrently (3); otherwise the gang could never start',
     ]);
     expect(causes(job({ type: 'Service', replicas: 0, gang: { minMember: 4 } }))).toEqual([]);
   });

@@ -66,11 +66,11 @@ describe('bandwidth of a task', () => {
     expect(bandwidthCauses(spec, 'spec')).toEqual([
       {
         field: 'spec.containers[0].resources.limits[gantry.dev/network-bandwidth]',
-        message: 'must be from 1k to 1P',
+        message: 'must be between 1k and 1P',
       },
       {
         field: 'spec.containers[0].resources.limits[gantry.dev/disk-bandwidth]',
-        message: 'must be from 1k to 1P',
+        message: 'must be between 1k and 1P',
       },
     ]);
   });

@@ -155,7 +155,9 @@ describe('a task', () => {
     const causesOf = (resources: object) =>
       taskKind.strategy.validate?.(task({ containers: [{ name: 'a', image: 'a', resources }] }), undefined);
     expect(causesOf({ limits: pages, requests: pages })).toEqual([]);
-    expect(causesOf({ requests: pages })).toMatchObject([{ message: 'must be set for huge pages' }]);
+    expect(causesOf({ requests: pages })).toMatchObject([
+      { message: 'a limit must be set when huge pages are requested' },
+    ]);
   });
   test('takes a port of its node per protocol', () => {
     expect(hostPortKey({ containerPort: 53, protocol: 'UDP' })).toBe('UDP/53');
@@ -185,7 +187,9 @@ describe('a task', () => {
         'spec',
       );
     expect(on('10.0.0.7', '10.0.0.8')).toEqual([]);
-    expect(on('10.0.0.7', '0.0.0.0')).toMatchObject([{ message: 'port TCP/80 is used twice in this task' }]);
-    expect(on('here')).toMatchObject([{ message: '"here" is not an address such as 10.0.0.7' }]);
+    expect(on('10.0.0.7', '0.0.0.0')).toMatchObject([
+      { message: 'host port TCP/80 is used more than once in this task' },
+    ]);
+    expect(on('here')).toMatchObject([{ message: '"here" is not a valid IP address, such as 10.0.0.7' }]);
   });
 });

@@ -444,7 +444,9 @@ describe('status', () => {
     const over = task({}, { phase: 'Succeeded' });
     expect(() => validateStatus(tasks, over, running)).not.toThrow();
     const back = reasonOf(() => validateStatus(tasks, running, over));
-    expect(back.message).toContain('status.phase: Forbidden: a task that is Succeeded cannot become Running');
+    expect(back.message).toContain(
+      'status.phase: Forbidden: the phase cannot change from Succeeded to Running',
+    );
     expect(reasonOf(() => validateStatus(tasks, task({}, { phase: 'Runing' }), running)).message).toContain(
       'Unsupported value: "Runing"',
     );
