@@ -31,7 +31,7 @@ it('scale says how many machines it has at least', async () => {
   expect((await line.gantry('scale nodepool/big --replicas 2')).out).toBe('nodepool/big scaled\n');
   expect((await line.cluster.client.get(NodePool, { name: 'big' })).spec.min).toBe(2);
   expect((await line.gantry('scale nodepool/big --replicas 4')).err).toContain(
-    'spec.min: Invalid value: 4: must not be more than max',
+    'spec.min: Invalid value: 4: must be less than or equal to spec.max (3)',
   );
 });
 

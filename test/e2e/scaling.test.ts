@@ -59,7 +59,7 @@ it('is not scaled by hand', async () => {
   const { exitCode, stderr } = await cluster.gantry(['scale', 'job/mill', '--replicas', '3']);
   expect([exitCode, stderr]).toEqual([
     1,
-    expect.stringContaining('the job scales by itself, from 0 to 4 tasks'),
+    expect.stringContaining('the job is autoscaled between 0 and 4 tasks'),
   ]);
   await vi.waitFor(async () => expect((await millIs()).spec.replicas).toBeUndefined(), patience);
 });

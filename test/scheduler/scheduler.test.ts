@@ -358,7 +358,7 @@ describe('preemption', () => {
     await expect(
       cluster.client.commit({ mode: 'AllOrNothing', binds: [{ ...key, node: 'n1' }] }),
     ).resolves.toEqual([expect.objectContaining({ message: expect.stringContaining('scheduling gates') })]);
-    await expect(leave('data', 'quota')).rejects.toThrow('none be added');
+    await expect(leave('data', 'quota')).rejects.toThrow('can only be removed, not added');
     await leave();
     expect(await cluster.until(() => nodeNameOf('web-0'))).toBe('n1');
   });

@@ -55,7 +55,7 @@ describe('topologySpreadConstraints', () => {
     [
       'minDomains of a soft constraint',
       { whenUnsatisfiable: 'ScheduleAnyway', minDomains: 2 },
-      /minDomains: can only be set when whenUnsatisfiable is DoNotSchedule/,
+      /minDomains: may only be set when whenUnsatisfiable is DoNotSchedule/,
     ],
     [
       'a key the selector has already',

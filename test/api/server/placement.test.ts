@@ -49,9 +49,9 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
 
   it.each([
     ['scheduling gates', { schedulingGates: [{ name: 'example.com/wait' }] }],
-    ['volumes', { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] }],
+    ['PersistentVolumeClaims', { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] }],
     [
-      'ports that are allotted',
+      'dynamic host ports',
       { containers: [{ name: 'main', command: ['a'], ports: [{ containerPort: 80, hostPort: 0 }] }] },
     ],
   ])('is bound in a second step when it has %s', async (words, spec) => {
@@ -66,7 +66,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     const metadata = { name: 'guest', labels: { 'gantry.dev/reservation': 'mine' } };
     const { status, body } = await server.post(tasks, { ...draft, metadata });
     expect(status).toBe(409);
-    expect(body.message).toContain('it uses a reservation');
+    expect(body.message).toContain('the task uses a reservation');
   });
 
   it('shares its node with others of its transaction, all or none', async () => {

@@ -130,7 +130,7 @@ describe('resize', () => {
       undefined,
       /only cpu, memory and bandwidth/,
     ],
-    ['taking a request away', { memory: '64Mi' }, undefined, /cannot be removed/],
+    ['taking a request away', { memory: '64Mi' }, undefined, /may not remove a request or limit/],
     [
       'a request above its limit',
       { cpu: '500m', memory: '1Gi' },

@@ -68,14 +68,18 @@ describe('a job that scales', () => {
   });
 
   it.each([
-    [{ min: 5, max: 2 }, 'spec.scale.min', 'must not exceed max, which is 2'],
+    [{ min: 5, max: 2 }, 'spec.scale.min', 'must be less than or equal to max (2)'],
     [{ max: 0 }, 'spec.scale.max', ''],
     [{}, 'spec.scale.max', ''],
     [{ max: 2, cpu: 60 }, 'spec.scale.cpu', 'such as 60%'],
     [{ max: 2, cpu: '500m' }, 'spec.scale.cpu', 'such as 60%'],
     [{ max: 2, memory: '0%' }, 'spec.scale.memory', 'must be a percentage from 1%'],
     [{ max: 2, perReplica: { rps: 0 } }, 'spec.scale.perReplica[rps]', 'must be greater than 0'],
-    [{ max: 2, perReplica: { 'a b': 1 } }, 'spec.scale.perReplica[a b]', 'must have the name of a metric'],
+    [
+      { max: 2, perReplica: { 'a b': 1 } },
+      'spec.scale.perReplica[a b]',
+      'must be a valid Prometheus metric name',
+    ],
     [{ max: 2, idleAfter: '1s' }, 'spec.scale.idleAfter', 'must be at least 10s'],
     [{ max: 2, idleAfter: 'soon' }, 'spec.scale.idleAfter', '"soon" is not a duration'],
     [

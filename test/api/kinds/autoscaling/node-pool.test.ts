@@ -42,21 +42,21 @@ describe('a pool', () => {
   });
 
   test.each<[object, string]>([
-    [{ min: 4 }, 'spec.min: must not be more than max'],
-    [{ warm: 4 }, 'spec.warm: must not be more than max'],
-    [{ template: { ...template, cpu: 0 } }, 'spec.template.cpu: must be more than 0'],
+    [{ min: 4 }, 'spec.min: must be less than or equal to spec.max (3)'],
+    [{ warm: 4 }, 'spec.warm: must be less than or equal to spec.max (3)'],
+    [{ template: { ...template, cpu: 0 } }, 'spec.template.cpu: must be greater than 0'],
     [
       { template: { ...template, resources: { cpu: 1 } } },
-      'spec.template.resources.cpu: belongs into spec.template.cpu',
+      'spec.template.resources.cpu: must not be set here; use spec.template.cpu instead',
     ],
     [
       { template: { ...template, labels: { 'gantry.dev/node-pool': 'x' } } },
       'spec.template.labels.gantry.dev/node-pool: this label is reserved: the node pool sets it automatically',
     ],
-    [{ provision: {} }, 'spec.provision: Required value: exactly one of command and webhook'],
+    [{ provision: {} }, 'spec.provision: Required value: must specify exactly one of command and webhook'],
     [
       { release: { ...call, webhook: { url: 'https://a' } } },
-      'spec.release: Required value: exactly one of command and webhook',
+      'spec.release: Required value: must specify exactly one of command and webhook',
     ],
     [
       { provision: { command: ['/bin/sh', '-c', 'id'] } },

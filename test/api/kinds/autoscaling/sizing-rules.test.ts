@@ -11,14 +11,14 @@ describe('the size a job allows its tasks', () => {
   it('has bounds that leave room between them', () => {
     expect(problems({ mode: 'Auto', min: { cpu: '100m' }, max: { cpu: '1', memory: '2Gi' } })).toEqual([]);
     expect(problems({ mode: 'Auto', min: { memory: '3Gi' }, max: { memory: '2Gi' } })).toEqual([
-      'spec.resources.min[memory]: must not be more than the max of 2Gi',
+      'spec.resources.min[memory]: must be less than or equal to max (2Gi)',
     ]);
   });
 
   it('is judged with the bounds of all where a container has only one of its own', () => {
     const containers = [{ name: 'log', max: { cpu: '50m' } }];
     expect(problems({ mode: 'Auto', min: { cpu: '100m' }, containers })).toEqual([
-      'spec.resources.containers[0].max[cpu]: must not be less than the min of 100m',
+      'spec.resources.containers[0].max[cpu]: must be greater than or equal to min (100m)',
     ]);
   });
 
@@ -26,7 +26,7 @@ describe('the size a job allows its tasks', () => {
     const containers = [{ name: 'wbe', max: { cpu: '0' } }];
     expect(problems({ mode: 'Recommend', max: { pods: '3' }, containers })).toEqual([
       'spec.resources.max[pods]: vertical autoscaling supports only cpu and memory',
-      'spec.resources.containers[0].name: the template has no container "wbe"',
+      'spec.resources.containers[0].name: the template has no container named "wbe"',
       'spec.resources.containers[0].max[cpu]: must be greater than 0',
     ]);
   });

@@ -92,8 +92,8 @@ describe('a schedule', () => {
     ['*/0 * * * *', /stepping/],
     ['@reboot', /not supported/],
     ['@every', /./],
-    ['0 0 30 2 *', /never comes/],
-    ['0 0 31 2,4,6,9,11 *', /never comes/],
+    ['0 0 30 2 *', /does not match any date/],
+    ['0 0 31 2,4,6,9,11 *', /does not match any date/],
   ])('%j: %s', (schedule, problem) => {
     if (problem) expect(scheduleProblem(schedule)).toMatch(problem);
     else expect(scheduleProblem(schedule)).toBeUndefined();

@@ -11,7 +11,7 @@ const requesting = { resources: { requests: { cpu: '1' } } };
 
 test('a share of a resource that a container does not request is warned of, also the usual one', () => {
   expect(warningsOf({ scale: { max: 3 } })).toEqual([
-    expect.stringMatching(/^spec\.scale\.cpu: is 80% of .* container main requests no cpu/),
+    expect.stringMatching(/^spec\.scale\.cpu: the target 80% is .* container "main" has no cpu request/),
   ]);
   expect(warningsOf({ scale: { max: 3, cpu: '60%', memory: '70%' } }, requesting)).toEqual([
     expect.stringMatching(/^spec\.scale\.memory: is 70% of/),
@@ -23,9 +23,11 @@ test('a share of a resource that a container does not request is warned of, also
 test('metrics that there is no port to ask for are warned of', () => {
   const told = (metrics?: object) => ({ scale: { max: 3, perReplica: { load: '1' }, metrics } });
   const listening = { ports: [{ name: 'http', containerPort: 80 }] };
-  expect(warningsOf(told())).toEqual([expect.stringContaining('metrics.port: no container has a port:')]);
+  expect(warningsOf(told())).toEqual([
+    expect.stringContaining('metrics.port: no container declares a port;'),
+  ]);
   expect(warningsOf(told({ port: 'stats' }), listening)).toEqual([
-    'spec.scale.metrics.port: no container has a port named stats',
+    'spec.scale.metrics.port: no container has a port named "stats"',
   ]);
   expect(warningsOf(told(), listening)).toEqual([]);
   expect(warningsOf(told({ port: 'http' }), listening)).toEqual([]);
@@ -35,6 +37,6 @@ test('metrics that there is no port to ask for are warned of', () => {
 test('a bound of memory without its unit is warned of', () => {
   const containers = [{ name: 'main', max: { memory: '200' } }];
   expect(warningsOf({ resources: { mode: 'Auto', max: { memory: '2Gi' }, containers } })).toEqual([
-    expect.stringMatching(/^spec\.resources\.containers\[0\]\.max\[memory\]: 200 is in bytes/),
+    expect.stringMatching(/^spec\.resources\.containers\[0\]\.max\[memory\]: 200 is interpreted as bytes/),
   ]);
 });

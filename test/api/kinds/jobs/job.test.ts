@@ -67,13 +67,13 @@ describe('a job', () => {
       undefined,
     ],
     ['the run policy', { runPolicy: 'AtMostOnce' }, {}, /spec\.runPolicy: cannot be changed/],
-    ['the type', { type: 'Service' }, {}, /spec\.type: cannot be changed/],
+    ['the type', { type: 'Service' }, {}, /spec\.type: field is immutable/],
     ['the parallelism of a batch', {}, { parallelism: 4 }, undefined],
     [
       'the gang',
       { completions: 4, gang: { minMember: 4 } },
       { completions: 4, gang: { minMember: 2 } },
-      /spec\.gang: cannot be changed/,
+      /spec\.gang: field is immutable/,
     ],
     ['the completions of a batch', {}, { completions: 4 }, /spec\.completions/],
     [
@@ -89,7 +89,7 @@ describe('a job', () => {
   });
 
   test.each<[string, object, RegExp]>([
-    ['a service that ends', { type: 'Service', completions: 3 }, /has no meaning in a Service job/],
+    ['a service that ends', { type: 'Service', completions: 3 }, /may not be set in a Service job/],
     [
       'a service that restarts nothing',
       {
@@ -106,12 +106,12 @@ describe('a job', () => {
           spec: { containers: [{ name: 'a', image: 'a' }] },
         },
       },
-      /is set by Gantry/,
+      /reserved for labels that Gantry sets/,
     ],
     [
       'a container of nothing',
       { template: { spec: { containers: [{ name: 'a' }] } } },
-      /command: is required when there is no image/,
+      /command: must be specified when the container has no image/,
     ],
     [
       'two containers on one port',
@@ -122,7 +122,7 @@ describe('a job', () => {
           },
         },
       },
-      /port TCP\/80 is used twice/,
+      /port TCP\/80 is used more than once/,
     ],
     [
       'a relative working directory',
@@ -138,12 +138,12 @@ describe('a job', () => {
           },
         },
       },
-      /whole number/,
+      /must be an integer/,
     ],
     [
       'two tasks of an index that may run at most once',
       { type: 'Service', runPolicy: 'AtMostOnce', update: { maxSurge: 1 } },
-      /spec\.update\.maxSurge: must be 0 with runPolicy AtMostOnce/,
+      /spec\.update\.maxSurge: must be 0 when runPolicy is AtMostOnce/,
     ],
     [
       'a toleration with a value for everything',

@@ -17,6 +17,6 @@ test('a server is an address, with a port or without', () => {
 test('another is refused when the probe is created, not when it asks', () => {
   const spec = { dns: { name: 'shop.example', type: 'A', server: 'dns.example' }, ...usual };
   expect(probeKind.strategy.validate?.({ spec } as Probe, undefined)).toMatchObject([
-    { field: 'spec.dns.server', message: expect.stringContaining('"dns.example" is no address') },
+    { field: 'spec.dns.server', message: expect.stringContaining('"dns.example" is not a valid IP address') },
   ]);
 });

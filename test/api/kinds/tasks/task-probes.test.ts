@@ -55,7 +55,7 @@ describe('probes', () => {
       'a grace for readiness',
       { readinessProbe: { httpGet: get, terminationGracePeriodSeconds: 1 } },
       'readinessProbe.terminationGracePeriodSeconds',
-      /never ends/,
+      /never terminates/,
     ],
     [
       'a path with a line feed',

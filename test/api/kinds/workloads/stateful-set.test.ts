@@ -80,8 +80,8 @@ describe('a Job whose tasks have an identity', () => {
     } as never);
 
   it.each([
-    [{ type: 'Batch' }, /spec\.identity: .*has no meaning in a Batch job/],
-    [{ update: { maxSurge: 1 } }, /spec\.update\.maxSurge: .*must be 0 with an identity/],
+    [{ type: 'Batch' }, /spec\.identity: .*may not be set in a Batch job/],
+    [{ update: { maxSurge: 1 } }, /spec\.update\.maxSurge: .*must be 0 when spec\.identity is set/],
     [{ identity: { name: 'a'.repeat(58) } }, /spec\.identity\.name: .*no more than 57/],
   ])('with %j is refused', async (spec, words) => {
     expect(await refusal(createJob(spec))).toMatch(words);
@@ -91,7 +91,9 @@ describe('a Job whose tasks have an identity', () => {
     const { metadata } = await createJob({});
     const change = (identity: unknown) =>
       cluster.client.patch(Job, metadata, { type: 'merge', body: { spec: { identity } } });
-    expect(await refusal(change({ name: 'other' }))).toMatch(/spec\.identity: .*cannot be changed/);
+    expect(await refusal(change({ name: 'other' }))).toMatch(
+      /spec\.identity: .*only firstIndex, order and claimRetention may be changed/,
+    );
     expect(await refusal(change({ order: 'Parallel' }))).toBe('accepted');
   });
 });

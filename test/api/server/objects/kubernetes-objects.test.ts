@@ -72,13 +72,13 @@ const rows: [string, Partial<AnyObject>, RegExp?][] = [
   [
     'a probe of a port that has no such name',
     pod({ livenessProbe: { httpGet: { port: 'web' } } }),
-    /no port named web/,
+    /no port named "web"/,
   ],
   ['further addresses of a service', service({ externalIPs: ['192.0.2.1'], ports: [{ port: 80 }] })],
   [
     'a volume that nodes do not have: who mounts it waits',
     pod({}, { volumes: [{ name: 'v', nfs: { server: 'x', path: '/' } }] }),
-    /volumes\[0\]\.nfs: nodes have no such volumes/,
+    /volumes\[0\]\.nfs: this volume type is not supported/,
   ],
   ['the priority of add-ons', pod({}, { priorityClassName: 'system-cluster-critical' })],
   ['capabilities in any case', pod({ securityContext: { capabilities: { drop: ['all', 'Cap_Net_Raw'] } } })],

@@ -201,7 +201,7 @@ describe('a broken field is named with its path and what it may be', () => {
     [
       'an unknown resource',
       job({}, { resources: { limits: { cpus: 1 } } }),
-      /limits\[cpus\]: .*is not a resource/,
+      /limits\[cpus\]: .*is not a valid resource name/,
     ],
     [
       'an image with a space at its end',
