@@ -1,8 +1,9 @@
 /**
- * What went into a scheduler, written down call by call, and played again: the same decisions prove that nothing
- * else decides; others show what another profile or version would have done with the same cluster.
+ * Records every input to the scheduler and replays it. Identical decisions on replay show that the scheduler
+ * is deterministic, and differences show how another profile or version would have handled the same cluster.
  *
- * JSON lines: the profile, then `[milliseconds, method, …arguments]`; of `decide` the last is what it placed.
+ * The format is JSON Lines: first the profile, then one `[milliseconds, method, …arguments]` per call. A
+ * `decide` line ends with the placements that it made.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { messageOf } from '../lib/errors.ts';
@@ -20,7 +21,7 @@ type Input =
   | 'evictionFailed'
   | 'pluginOff';
 type Call = [atMs: number, input: Input, ...asked: unknown[]];
-/** By key of the task. */
+/** The node of each placed task, by the task's `namespace/name`. */
 type Places = Record<string, string>;
 
 const inputs: ReadonlySet<string | symbol> = new Set<Input>([
@@ -34,7 +35,7 @@ const inputs: ReadonlySet<string | symbol> = new Set<Input>([
   'pluginOff',
 ]);
 
-/** The same core; `write` gets a line for each call that can change a decision. */
+/** Creates a scheduler core that passes a line to `write` for every call that can affect a decision. */
 export function recorded(options: SchedulerCoreOptions, write: (line: string) => void): SchedulerCore {
   let nowMs = 0;
   const core = new SchedulerCore({ ...options, clock: { monotonicMs: () => nowMs } });
@@ -60,12 +61,18 @@ function placesOf({ placed }: Batch): Places {
 
 export interface Replay {
   placed: number;
-  /** Tasks that went elsewhere than was recorded, at the first decision that differs for them; undefined: nowhere. */
+  /**
+   * The tasks whose replayed placement differs from the recording, at their first difference. An undefined
+   * node means that the task was not placed.
+   */
   differences: { task: string; recorded: string | undefined; now: string | undefined }[];
   decisionHash: string;
 }
 
-/** `lines` as `recorded` wrote them. Throws ApiError BadRequest that names the line that is none of them. */
+/**
+ * Replays the lines written by `recorded`. Throws ApiError BadRequest, with the line number, for a malformed
+ * line.
+ */
 export async function replay(
   lines: AsyncIterable<string> | Iterable<string>,
   options: Omit<SchedulerCoreOptions, 'clock'> & { profile: Profile },
@@ -99,5 +106,5 @@ function parsed(line: string, number: number): Call {
   } catch (error) {
     throw new ApiError('BadRequest', `line ${number} of the recording: ${messageOf(error)}`);
   }
-  throw new ApiError('BadRequest', `line ${number} of the recording: is no call of a scheduler`);
+  throw new ApiError('BadRequest', `line ${number} of the recording is not a valid scheduler call`);
 }

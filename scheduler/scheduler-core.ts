@@ -1,5 +1,5 @@
 /**
- * The scheduler without its process: what happens in the cluster goes in, decisions come out.
+ * The scheduler's logic without any I/O: cluster changes go in, and scheduling decisions come out.
  *
  *   set, remove ──▶ cluster state, queue ──decide──▶ Batch ──▶ bound | bindFailed | evictionFailed
  *
@@ -24,19 +24,28 @@ export interface SchedulerCoreOptions {
   clock: Pick<Clock, 'monotonicMs'>;
   profile?: Profile;
   order?: NodeOrder;
-  /** Tasks with another `spec.schedulerName` are placed by somebody else; absent: all are placed here. */
+  /**
+   * The scheduler's name. Tasks with a different `spec.schedulerName` are left to other schedulers. If unset,
+   * all tasks are scheduled.
+   */
   name?: string;
-  /** False: no task displaces others. */
+  /** Whether tasks may preempt lower-priority tasks. Defaults to true. */
   preempts?: boolean;
-  /** Tasks are moved to other nodes for one that has waited so long; absent: never. */
+  /**
+   * How long a task must be pending before other tasks are moved to free capacity for it. If unset, tasks are
+   * never moved.
+   */
   movesAfterMs?: number;
-  /** False: what production reserves and does not use is lent to nobody. */
+  /**
+   * Whether tasks may be placed on reclaimed resources, which production tasks request but do not use.
+   * Defaults to true.
+   */
   lends?: boolean;
-  /** There may be something to decide that there was not before. */
+  /** Called when a task may have become ready to schedule. */
   onWork?: () => void;
 }
 
-/** A task of a batch, as the outcome of its decision is told. */
+/** Identifies a task when the outcome of its bind or preemption is reported. */
 export interface TaskReference {
   key: string;
   uid: string;
@@ -49,7 +58,7 @@ export class SchedulerCore {
   readonly #profile: Profile;
   readonly #name: string | undefined;
   readonly #onWork: () => void;
-  /** Priority classes whose tasks displace nobody. */
+  /** The names of the priority classes with `preemptionPolicy: Never`. */
   readonly #patient = new Set<string>();
 
   constructor(options: SchedulerCoreOptions) {
@@ -93,12 +102,12 @@ export class SchedulerCore {
     this.#decider = new Decider({ profile, state: this.state, queue: this.queue, mayPreempt, lends });
   }
 
-  /** Rolling hash of all decisions so far. */
+  /** Returns a rolling hash of all decisions so far. */
   get decisionHash(): string {
     return this.#decider.hash.toString();
   }
 
-  /** Takes over an object as the API server has it. */
+  /** Adds or updates an object from the API server. */
   set(object: KubeObject): void {
     if (object.kind === Task.kind) this.#setTask(object as Task);
     else if (object.kind === PriorityClass.kind) this.#setPriorityClass(object as PriorityClass);
@@ -121,14 +130,14 @@ export class SchedulerCore {
     } else if (!isWaiting) this.#dequeue(task);
     else if (this.#name !== undefined && task.spec.schedulerName !== this.#name) this.#setForeign(task);
     else if (!this.state.isAssumed(task.metadata.uid ?? '')) {
-      // It may have been bound until the store was restored.
+      // The task may have been bound before the store was restored from a backup.
       this.state.removeTask(task.metadata.uid ?? '');
       this.queue.add(this.#profile.sign(schedulingTask(task)));
       this.#onWork();
     }
   }
 
-  /** What another scheduler has cleared for its task is left to that. */
+  /** Handles a pending task of another scheduler, by holding capacity for it on its nominated node. */
   #setForeign(task: Task): void {
     const { nominatedNodeName: node } = task.status;
     if (this.state.rooms.get(task.metadata.uid ?? '')?.node === node) return;
@@ -146,18 +155,24 @@ export class SchedulerCore {
     else this.#patient.delete(metadata.name);
   }
 
-  /** What time it is, in milliseconds since the epoch: room is kept by the deadlines of tasks from then on. */
+  /**
+   * Sets the current time in milliseconds since the epoch, which enables capacity holds based on task
+   * deadlines.
+   */
   setTime(nowMs: number): void {
     this.state.rooms.nowMs = nowMs;
   }
 
-  /** On at most `max` tasks: those whose turn it is. What was placed counts from now on, until it is told otherwise. */
+  /**
+   * Schedules up to `max` tasks from the queue. Each placement stays assumed until its bind is confirmed or
+   * fails.
+   */
   decide(max: number): Batch {
     this.queue.flush();
     return this.#decider.decideBatch(max);
   }
 
-  /** Milliseconds until there is something to decide, as far as time alone tells; at most `maxMs`. */
+  /** Returns the milliseconds until a task is ready to schedule if no event arrives, at most `maxMs`. */
   idleMs(maxMs: number): number {
     return this.queue.idleMs(maxMs);
   }
@@ -166,7 +181,7 @@ export class SchedulerCore {
     if (this.queue.find(key, uid)) this.queue.remove(key);
   }
 
-  /** `isGone`: there is no such task any more; others are tried again. */
+  /** Reverts a failed bind. The task is dropped from the queue if it was deleted, and otherwise retried. */
   bindFailed({ key, uid }: TaskReference, isGone: boolean): void {
     this.state.forget(uid);
     const queued = this.queue.find(key, uid);
@@ -174,7 +189,7 @@ export class SchedulerCore {
     else if (queued) this.queue.retry(queued);
   }
 
-  /** The victims, by uid, keep running, so the task needs another node. */
+  /** Reverts a failed preemption. The victims, given by UID, keep running, so the task is retried. */
   evictionFailed({ key, uid }: TaskReference, victims: readonly string[]): void {
     this.state.dropRoom(uid);
     for (const victim of victims) this.state.setEnding(victim, false);
@@ -182,7 +197,10 @@ export class SchedulerCore {
     if (queued) this.queue.retry(queued);
   }
 
-  /** A plugin of the profile has no say any more, so the tasks that it refused are tried again. */
+  /**
+   * Handles a plugin being disabled: invalidates cached results and retries the tasks that the plugin
+   * rejected.
+   */
   pluginOff(): void {
     this.state.voidAnswers();
     this.queue.wake({ type: 'NodeChanged', slot: 0, changes: new Set() });

@@ -35,36 +35,45 @@ import type { UserPlugins } from './user-plugins/load-plugins.ts';
 
 const component = 'gantry-scheduler';
 
-/** Of that Lease: the settings of the scheduler's profile, as JSON. */
+/** The annotation on a scheduler's Lease that holds its profile settings as JSON. */
 export const profileAnnotation = 'gantry.dev/scheduler-profile';
 
-/** Schedulers of different names run side by side, each with its own Lease. */
+/**
+ * Returns the name of a scheduler's leader election Lease. Schedulers with different names run in parallel,
+ * each with its own Lease.
+ */
 export function leaseNameOf(name: string): string {
   return name === defaultScheduler ? component : `${component}-${name}`;
 }
 
-/** Each goes through equal nodes in an order of its own. */
+/**
+ * Returns the order in which a scheduler breaks ties between nodes. Each scheduler has a different order, to
+ * reduce bind conflicts.
+ */
 export function nodeOrderOf(name: string): NodeOrder {
   return name === defaultScheduler ? byName : orderOf(name);
 }
 
 export interface SchedulerOptions {
   client: Client;
-  /** Tasks with this `spec.schedulerName` are ours. */
+  /** The scheduler's name. It schedules the tasks that have this `spec.schedulerName`. */
   name: string;
   profile?: Profile;
-  /** Those of the profile that a user wrote. */
+  /** The user-written plugins in the profile. */
   userPlugins?: UserPlugins;
-  /** False: what production reserves and does not use is lent to nobody. */
+  /**
+   * Whether tasks may be placed on reclaimed resources, which production tasks request but do not use.
+   * Defaults to true.
+   */
   lends?: boolean;
-  /** Gets all that decisions depend on, line by line (recording.ts). */
+  /** Receives a line for every input that can affect a decision, for later replay (recording.ts). */
   record?: (line: string) => void;
   clock?: Clock;
   random?: Random;
   logger?: Logger;
 }
 
-/** Tasks per batch. */
+/** The maximum number of tasks scheduled in one batch. */
 const maxBatch = 500;
 /** How often unschedulable tasks are checked for having waited too long without another attempt. */
 const flushMs = 30_000;
@@ -75,18 +84,24 @@ interface Startable {
   whenSynced(): Promise<void>;
 }
 
-/** A task that has waited so long for a node may have others moved for it. */
+/** How long a task must be pending before other tasks may be moved to free capacity for it. */
 export const movesAfterMs = 60_000;
 
-/** What exists only while this process is the leader. */
+/** The components that run only while this process is the leader. */
 interface Term {
   events: EventRecorder;
-  /** Separate, so that the reason why a task is pending never waits behind thousands of successful binds. */
+  /**
+   * A separate event recorder, so that FailedScheduling events never queue behind thousands of Scheduled
+   * events.
+   */
   warnings: EventRecorder;
   reporter: PendingReporter;
   loop: Loop;
   committer: PlanCommitter;
-  /** Of the default scheduler: pools have one master. */
+  /**
+   * The cluster autoscaler. Only the default scheduler runs it, so that each node pool has a single decision
+   * maker.
+   */
   pools?: PoolKeeper;
 }
 
@@ -100,7 +115,7 @@ export class Scheduler {
     thrownAway: 0,
     evicted: 0,
   };
-  /** The last placements. */
+  /** The most recent placements, served at /decisions. */
   readonly records = new DecisionRing();
   readonly #name: string;
   readonly #clock: Clock;
@@ -110,7 +125,10 @@ export class Scheduler {
   readonly #tasks: Informer<Task>;
   readonly #profile: Profile;
   readonly #informers: readonly (CellInformer & Startable)[];
-  /** Apart from the others: an API server of an earlier release has none, and nobody waits for it. */
+  /**
+   * The NodePool informer. Scheduling does not wait for it to sync, because an older API server does not
+   * serve NodePools.
+   */
   readonly #pools: Informer<NodePool> | undefined;
   #term: Term | undefined;
 
@@ -159,15 +177,15 @@ export class Scheduler {
     if (!this.queue.placeOf(keyOf(task))) this.#term?.reporter.forget(keyOf(task));
   }
 
-  /** The plugin is disabled from now on, so the tasks it refused are tried again. */
+  /** Reports a failed plugin. The plugin is now disabled, so the tasks that it rejected are retried. */
   #onPluginFailure({ plugin, message }: PluginFailure): void {
-    this.#logger.error({ plugin, message }, 'plugin disabled');
+    this.#logger.error({ plugin, message }, 'scheduler plugin failed and was disabled');
     this.#core.pluginOff();
     const lease = { ...Lease, metadata: { namespace: systemNamespace, name: leaseNameOf(this.#name) } };
     this.#term?.warnings.record(lease, {
       type: 'Warning',
       reason: 'PluginSwitchedOff',
-      message: `scheduler plugin ${plugin} is off until the scheduler starts again: ${message}`,
+      message: `scheduler plugin ${plugin} is disabled until the scheduler restarts: ${message}`,
     });
   }
 
@@ -175,12 +193,12 @@ export class Scheduler {
     return this.#core.queue;
   }
 
-  /** Rolling hash of all decisions so far. */
+  /** Returns a rolling hash of all decisions so far. */
   get decisionHash(): string {
     return this.#core.decisionHash;
   }
 
-  /** Starts the informers. A standby does no more than this. */
+  /** Starts the informers. A standby scheduler does only this, to keep its cache warm. */
   watch(): void {
     for (const informer of this.#informers) informer.start();
     this.#pools?.start();
@@ -252,7 +270,7 @@ export class Scheduler {
     return term;
   }
 
-  /** Returns the milliseconds until there may be another batch. */
+  /** Schedules one batch and returns the milliseconds until the next batch may be ready. */
   async #scheduleBatch(term: Term): Promise<number> {
     await term.committer.whenReady();
     this.#core.setTime(this.#clock.now());
@@ -263,7 +281,10 @@ export class Scheduler {
     for (const { queued, explanation } of refused)
       term.reporter.report(queued.task.key, queued.task.uid, explanation);
     for (const { queued, error } of failed)
-      this.#logger.error({ task: queued.task.key, err: error }, 'a plugin failed, retrying later');
+      this.#logger.error(
+        { task: queued.task.key, err: error },
+        'scheduler plugin failed; the task will be retried',
+      );
     if (refused.length > 0) term.pools?.lookSoon();
     term.committer.commit(placed, displacements);
     return this.#core.idleMs(flushMs);
@@ -276,7 +297,7 @@ export class Scheduler {
     reporter.forget(key);
     const task = this.#tasks.cache.get(key);
     if (task?.metadata.uid !== uid) return;
-    const how = lent ? ', on what others reserve there and do not use' : '';
+    const how = lent ? ', using reclaimed resources' : '';
     events.record(task, {
       type: 'Normal',
       reason: 'Scheduled',
@@ -287,16 +308,19 @@ export class Scheduler {
 
   #bindFailed({ loop, reporter }: Term, { queued, node }: Placed, error: Error): void {
     const { key, uid } = queued.task;
-    this.#logger.info({ task: key, node, err: error }, 'bind failed');
+    this.#logger.info({ task: key, node, err: error }, 'failed to bind the task to the node');
     this.#core.bindFailed({ key, uid }, hasReason(error, 'NotFound') && !this.#tasks.cache.get(key));
     this.#setAgain([key]);
-    // Trying again will not help: somebody has to do something.
+    // Retrying cannot fix these errors, so report them in the task's status for the user to act on.
     if (hasReason(error, 'BadRequest', 'Invalid', 'Forbidden', 'RequestEntityTooLarge'))
       reporter.report(key, uid, bindFailure(node, error, this.#core.state.snapshot.nodeCount));
     loop.wake();
   }
 
-  /** What was believed of these tasks is void, and there may have been news that did not count meanwhile. */
+  /**
+   * Reapplies these tasks from the informer cache. The scheduler's assumptions about them were wrong, and it
+   * may have ignored updates in the meantime.
+   */
   #setAgain(keys: readonly string[]): void {
     for (const key of keys) {
       const task = this.#tasks.cache.get(key);
@@ -304,10 +328,13 @@ export class Scheduler {
     }
   }
 
-  /** The victims keep running, so the task needs another node. */
+  /** Handles a failed eviction. The victims keep running, so the task must be scheduled again. */
   #evictionFailed({ loop }: Term, { queued, preemption }: Displacement, error: Error): void {
     const { key, uid } = queued.task;
-    this.#logger.warn({ task: key, node: preemption.node, err: error }, 'eviction failed');
+    this.#logger.warn(
+      { task: key, node: preemption.node, err: error },
+      'failed to evict the preemption victims',
+    );
     this.#core.evictionFailed(
       { key, uid },
       preemption.victims.map(({ uid }) => uid),
@@ -317,14 +344,22 @@ export class Scheduler {
   }
 }
 
-/** What spoke for the node, the most first. */
+/**
+ * Returns the suffix of a Scheduled event: the task's gang, or the plugin scores of the chosen node, highest
+ * first.
+ */
 function whyThere({ gang, scores = [] }: Placed): string {
-  if (gang !== undefined) return `, with all of ${gang}`;
+  if (gang !== undefined) return `, together with its gang ${gang}`;
   const told = scores.filter(({ score }) => score > 0).sort((left, right) => right.score - left.score);
   const words = told.map(({ plugin, score }) => `${plugin} ${Math.round(score)}`);
   return words.length === 0 ? '' : `: ${words.join(', ')}`;
 }
 
 function bindFailure(node: string, error: Error, total: number): Explanation {
-  return { reason: 'BindFailed', message: `it was to go to ${node}: ${error.message}`, total, rejected: [] };
+  return {
+    reason: 'BindFailed',
+    message: `failed to bind to node ${node}: ${error.message}`,
+    total,
+    rejected: [],
+  };
 }

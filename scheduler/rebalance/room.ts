@@ -1,4 +1,7 @@
-/** Room for tasks that wait: those in their way on one node go elsewhere, as few as possible. */
+/**
+ * The `room` rebalancing objective: frees capacity for a pending task by moving as few tasks as possible off
+ * one node.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -7,13 +10,21 @@ import type { Movable } from './movable.ts';
 import type { MovingCell, Relocation } from './moving-cell.ts';
 import type { Objective } from './objective.ts';
 
-/** How many are moved for one task: few are tried on all nodes before more are. */
+/**
+ * The maximum number of tasks to move in each round. Small moves are tried on all nodes before larger moves.
+ */
 const rounds = [1, 3, 8] as const;
-/** Nodes looked at in each round, the emptiest first; with all of them a large cell would take too long. */
+/**
+ * The maximum number of nodes to try per round, emptiest first. Trying all nodes would take too long in a
+ * large cluster.
+ */
 const maxNodes = 100;
 const maxSingles = 500;
 
-/** `waiting` are placed as soon as they fit, and need no more help then. */
+/**
+ * Creates the objective. Each task in `waiting` is placed in the simulation as soon as it fits, and needs no
+ * further moves.
+ */
 export function roomFor(waiting: readonly Task[]): Objective {
   const left = new Set(waiting);
   const placeIfFits = (cell: MovingCell, task: Task): string | undefined => {
@@ -32,7 +43,7 @@ export function roomFor(waiting: readonly Task[]): Objective {
             const relocations = clear(cell, movables, task);
             if (!relocations) continue;
             const node = placeIfFits(cell, task);
-            return { relocations, gain: `room on ${node} for ${keyOf(task)} (${sizeOf(task)})` };
+            return { relocations, gain: `frees capacity on ${node} for ${keyOf(task)} (${sizeOf(task)})` };
           }
         }
       }
@@ -41,7 +52,7 @@ export function roomFor(waiting: readonly Task[]): Objective {
   };
 }
 
-/** Those that may move, of each node. */
+/** Groups the movable tasks by node, emptiest node first. */
 function byNode(cell: MovingCell): Movable[][] {
   const nodes = new Map<string, Movable[]>();
   for (const movable of cell.movables) {
@@ -56,14 +67,20 @@ function byNode(cell: MovingCell): Movable[][] {
   return emptiest.slice(0, maxNodes).map(({ there }) => there);
 }
 
-/** Of each node the first few; if only one is to move, each by itself. */
+/**
+ * Returns the sets of tasks to try moving: the first `most` tasks of each node or, if `most` is 1, every task
+ * individually.
+ */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1
     ? nodes.flatMap((there) => there.map((movable) => [movable])).slice(0, maxSingles)
     : nodes.map((there) => there.slice(0, most));
 }
 
-/** Moves one after the other until the task fits; undefined, and nothing has changed, when it does not. */
+/**
+ * Moves tasks one at a time until the pending task fits. If it never fits, undoes the moves and returns
+ * undefined.
+ */
 function clear(cell: MovingCell, movables: readonly Movable[], task: Task): Relocation[] | undefined {
   const relocations: Relocation[] = [];
   for (const movable of movables) {

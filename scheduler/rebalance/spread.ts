@@ -1,4 +1,7 @@
-/** Tasks of one service on different machines and in different zones, as far as there are others: what a node took with it when it went. */
+/**
+ * The `spread` rebalancing objective: spreads a service's tasks over the available nodes and zones, for
+ * example after a node failure has concentrated them.
+ */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -6,7 +9,7 @@ import type { Movable } from './movable.ts';
 import type { MovingCell, Relocation } from './moving-cell.ts';
 import type { Objective, Step } from './objective.ts';
 
-/** The wider domain counts more. */
+/** The topology levels to spread over. Zones take precedence over nodes. */
 const domains = [
   { key: zoneLabel, where: (value: string) => `in zone ${value}` },
   { key: hostnameLabel, where: (value: string) => `on ${value}` },
@@ -32,7 +35,7 @@ function spreadOut(cell: MovingCell, members: readonly Movable[]): Step | undefi
       const made = moveOneOut(cell, members, { key, value });
       if (!made) continue;
       const job = `job/${members[0]?.job.metadata.name}`;
-      const gain = `${job} has ${count} of its ${members.length} tasks ${where(value)}; then ${count - 1}`;
+      const gain = `${job} has ${count} of its ${members.length} tasks ${where(value)}; after the move, ${count - 1}`;
       return { relocations: [made], gain };
     }
   }
@@ -48,7 +51,8 @@ function moveOneOut(
   const tried = new Set<string>();
   for (const movable of members) {
     const place = cell.placeOf(movable.task);
-    // Two of one job on one node would go the same way.
+    // Try only one task per node, because tasks of the same job on the same node would move to the same
+    // place.
     if (!cell.mayMove(movable) || tried.has(place) || domainOf(cell, place, key) !== value) continue;
     tried.add(place);
     const relocation = cell.move(movable);
@@ -59,7 +63,10 @@ function moveOneOut(
   return undefined;
 }
 
-/** Moves a task for another reason; undefined when that is impossible, or brings those of its job closer together. */
+/**
+ * Moves a task on behalf of another objective. Returns undefined if the task cannot move, or if the move
+ * would worsen its job's spread.
+ */
 export function moveApart(cell: MovingCell, movable: Movable): Relocation | undefined {
   const members = cell.jobs.get(keyOf(movable.job)) ?? [];
   const before = crowding(cell, members);
@@ -69,7 +76,10 @@ export function moveApart(cell: MovingCell, movable: Movable): Relocation | unde
   return undefined;
 }
 
-/** Sums of squares, the widest domain first: the less, the better spread. */
+/**
+ * Measures how concentrated the tasks are, as the sum of squared counts per zone and then per node. Lower
+ * values mean a better spread.
+ */
 function crowding(cell: MovingCell, members: readonly Movable[]): number[] {
   return domains.map(({ key }) =>
     [...countsIn(cell, members, key).values()].reduce((sum, count) => sum + count * count, 0),

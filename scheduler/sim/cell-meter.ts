@@ -1,29 +1,29 @@
 /**
- * Measures a cell through a simulation: how much of each resource is used (over time and at most) and how
- * much of what is free is fragmented.
+ * Measures a simulated cluster: the mean and peak utilization of each resource, and the fragmentation of free
+ * capacity.
  *
- * Fragmentation here: the share of free cpu on nodes that could not take a task of the trace, the mean over
- * its most frequent requests, weighted by how often they came.
+ * Fragmentation is the fraction of free CPU that is on nodes where a task would not fit, averaged over the
+ * trace's most frequent requests and weighted by their frequency.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
 
 export interface Sample {
-  /** Seconds of the trace. */
+  /** The time of the sample, in seconds of trace time. */
   at: number;
   running: number;
   waiting: number;
-  /** Share of allocatable that tasks asked for, by resource. */
+  /** The requested fraction of each resource's allocatable total. */
   used: Record<string, number>;
-  /** Share of free cpu. */
+  /** The fraction of free CPU that typical tasks cannot use. */
   fragmentation: number;
 }
 
 interface Total {
   used: number;
   allocatable: number;
-  /** Used times seconds. */
+  /** The used amount integrated over time, in seconds. */
   integral: number;
   peak: number;
 }
@@ -33,7 +33,7 @@ interface Counts {
   waiting: number;
 }
 
-/** Requests that count for fragmentation. */
+/** The number of most frequent request shapes that are used to measure fragmentation. */
 const frequentRequests = 20;
 
 export class CellMeter {
@@ -55,7 +55,7 @@ export class CellMeter {
     this.#interval = interval;
   }
 
-  /** A task of the trace has come. */
+  /** Records the requests of a newly arrived task, for the fragmentation measure. */
   expect({ requests }: SchedulingTask): void {
     const key = JSON.stringify(requests);
     const shape = this.#shapes.get(key);
@@ -82,7 +82,7 @@ export class CellMeter {
     for (const resource in requests) this.#total(resource).used -= requests[resource] ?? 0;
   }
 
-  /** Time has come to `at`; until then everything was as it is now. */
+  /** Advances the time to `at`, assuming that usage was constant since the last call. */
   pass(at: number, counts: Counts): void {
     if (at >= this.#nextSample && at > this.#startsAt) {
       this.sample(this.#at, counts);
@@ -99,7 +99,7 @@ export class CellMeter {
     this.samples.push({ at, running, waiting, used, fragmentation: this.#fragmentation() });
   }
 
-  /** Shares of allocatable, for every resource the nodes have a limited amount of. */
+  /** Returns the mean and peak requested fraction of every resource that has a finite capacity. */
   utilisation(): Record<string, { mean: number; peak: number }> {
     const seconds = this.#at - this.#startsAt;
     const shares = [...this.#shares()].map(([resource, total]) => {

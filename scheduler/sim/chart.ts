@@ -1,4 +1,7 @@
-/** A simulation as a picture (SVG) and as a table (CSV): used shares and fragmentation, and how many tasks wait. */
+/**
+ * Renders simulation samples as an SVG chart or a CSV table: utilization, fragmentation, and the numbers of
+ * running and pending tasks.
+ */
 import type { Sample } from './cell-meter.ts';
 
 const width = 900;
@@ -6,7 +9,7 @@ const panelHeight = 240;
 const margin = { left: 60, right: 150, top: 40, gap: 50 };
 const colours = ['#1f77b4', '#2ca02c', '#9467bd', '#8c564b', '#17becf'];
 
-/** Of an axis. */
+/** The number of grid intervals on the vertical axis. */
 const parts = 4;
 const scales = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5];
 const units: readonly [name: string, seconds: number][] = [
@@ -23,9 +26,9 @@ interface Line {
 
 interface Panel {
   top: number;
-  /** What the upper edge stands for. */
+  /** The value at the top of the panel. */
   most: number;
-  /** As the axis says it. */
+  /** Formats a value as an axis label. */
   unit: (value: number) => string;
   lines: Line[];
 }
@@ -106,13 +109,13 @@ function panelSvg({ top, most, unit, lines }: Panel, times: readonly number[]): 
   return [...grid, ...curves, span];
 }
 
-/** Of a cell that is nearly empty, the lines would lie on the axis. */
+/** Picks the maximum of the vertical axis, so that the lines of a nearly empty cluster remain visible. */
 function scaleOf(shares: readonly Line[]): number {
   const highest = Math.max(0, ...shares.flatMap(({ values }) => values));
   return scales.find((scale) => highest <= scale) ?? 1;
 }
 
-/** In the largest unit that there are at least two of. */
+/** Formats a duration in the largest unit that gives a number of at least 2. */
 function spanText(seconds: number): string {
   const [name, size] = units.find(([, one]) => seconds >= 2 * one) ?? ['seconds', 1];
   return `${Math.round(seconds / size)} ${name}`;

@@ -1,7 +1,8 @@
 /**
- * Cell compaction (Borg, EuroSys'15 section 5.1): how few of the cell's nodes would do for a set of tasks.
- * Nodes are taken away in a random order until the tasks no longer fit; several orders, and the 90th percentile,
- * so that a lucky order does not count. A few picky tasks (0.2 %) may stay pending.
+ * Computes the smallest number of nodes that fits a set of tasks ("cell compaction" in Borg, EuroSys'15
+ * section 5.1). Nodes are removed in random order until the tasks no longer fit. The result is the 90th
+ * percentile of several orders, so that one lucky order does not dominate. Up to 0.2% of the tasks may stay
+ * pending, to allow for hard-to-place tasks.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { seededRandom, shuffled } from '../../lib/random.ts';
@@ -11,7 +12,10 @@ import { simulate } from './simulation.ts';
 
 export interface Compaction {
   nodes: number;
-  /** Nodes that would do: the 90th percentile of the trials, and all of them in order. */
+  /**
+   * The number of nodes needed, as the 90th percentile of the trials. `trials` lists every result in
+   * ascending order.
+   */
   needed: number;
   trials: number[];
 }
@@ -21,7 +25,7 @@ export const mayStayPending = 0.002;
 export interface CompactionOptions {
   trials: number;
   seed: number;
-  /** Absent: the default one. */
+  /** The scheduling profile. If unset, the default profile is used. */
   profile?: Profile;
 }
 
@@ -34,7 +38,10 @@ export function compactCell(
   return compact(nodes, (some) => holdsAll(some, tasks, profile), options);
 }
 
-/** For nodes of any kind; `holds` says whether so many of them would do. */
+/**
+ * Runs the compaction trials for any node type. `holds` reports whether the workload fits on a subset of the
+ * nodes.
+ */
 export function compact<T>(
   nodes: readonly T[],
   holds: (some: readonly T[]) => boolean,
@@ -46,7 +53,10 @@ export function compact<T>(
   return { nodes: nodes.length, needed: found[Math.ceil(0.9 * trials) - 1] ?? nodes.length, trials: found };
 }
 
-/** Halves: packing is not strictly monotone in the nodes, but a node more than is needed does no harm that matters. */
+/**
+ * Binary-searches for the fewest nodes that fit. Packing is not strictly monotonic in the number of nodes,
+ * but the resulting error is negligible.
+ */
 function fewest<T>(order: readonly T[], holds: (some: readonly T[]) => boolean): number {
   let [low, high] = [0, order.length];
   while (low < high) {
@@ -57,7 +67,10 @@ function fewest<T>(order: readonly T[], holds: (some: readonly T[]) => boolean):
   return low;
 }
 
-/** Packed anew, in the order of the queue: where the tasks and their volumes were before does not matter. */
+/**
+ * Reports whether the tasks fit when scheduled from scratch in queue order, ignoring their current nodes and
+ * their volumes.
+ */
 function holdsAll(nodes: readonly Node[], tasks: readonly Task[], profile: Profile): boolean {
   const trace = tasks.map((task) => {
     const { spec, ...rest } = unbound(task);

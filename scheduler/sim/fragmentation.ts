@@ -1,4 +1,7 @@
-/** Expected fragmentation (core/expected-fragmentation.ts) of the GPU study's cell, where tasks may name models. */
+/**
+ * Computes expected GPU fragmentation (see expected-fragmentation.ts) for the GPU study's cluster, in which
+ * tasks can require specific GPU models.
+ */
 import { ExpectedFragmentation, typicalShares } from '../core/cell/expected-fragmentation.ts';
 import { type GpuCell, type GpuShape, maxGpus } from './gpu-cell.ts';
 
@@ -14,7 +17,10 @@ export class Fragmentation {
     return this.#expectedOn(cell, node).of(cell.cpuFree[node]!, devicesOf(cell, node));
   }
 
-  /** The same if the task were there, sharing `device` when it shares one. */
+  /**
+   * Returns the node's expected fragmentation after placing the task. `device` is the GPU that a single-GPU
+   * task uses.
+   */
   afterPlacing(cell: GpuCell, node: number, { shape, device }: { shape: GpuShape; device: number }): number {
     const left = devicesOf(cell, node).slice();
     takeDevices(left, { shape, device });
@@ -53,7 +59,7 @@ function takeDevices(
     }
 }
 
-/** Memory apart: shapes that differ only in it are one. */
+/** Counts the workload's task shapes, treating shapes that differ only in memory as the same. */
 function countedShapes(workload: readonly GpuShape[]): Iterable<{ shape: GpuShape; count: number }> {
   const counts = new Map<string, { shape: GpuShape; count: number }>();
   for (const shape of workload) {

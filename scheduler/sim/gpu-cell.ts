@@ -1,9 +1,9 @@
 /**
- * A cell of machines with GPUs that can be shared by the thousandth: cpu, memory and the free part of every
- * device. What the GPU study (gpu-study.ts) places its tasks in.
+ * The simulated cluster of the GPU study (gpu-study.ts). It tracks each node's free CPU and memory and the
+ * free thousandths of each GPU.
  *
- * Invariants: nodes are in the order of their names, so the lower index is the smaller name; nothing free is
- * ever negative; a whole-GPU task has its devices to itself.
+ * Invariants: nodes are indexed in name order; free amounts are never negative; a task that requests whole
+ * GPUs shares them with no other task.
  */
 
 export interface GpuNode {
@@ -14,15 +14,18 @@ export interface GpuNode {
   model: string;
 }
 
-/** What a task asks for. Tasks of equal requests share one shape object, so results can be kept per shape. */
+/**
+ * A task's resource requests. Tasks with equal requests share one object, so that results can be cached per
+ * shape.
+ */
 export interface GpuShape {
   cpuMilli: number;
   memoryMib: number;
-  /** Number of devices; 0 for a task without. */
+  /** The number of GPUs, or 0 for a task that needs none. */
   gpus: number;
-  /** Of each device, in thousandths: 1000 with several devices. */
+  /** The thousandths needed of each GPU. Always 1000 for a multi-GPU task. */
   gpuMilli: number;
-  /** Models it runs on; empty means any. */
+  /** The GPU models that the task can run on. Empty means any model. */
   models: readonly string[];
 }
 
@@ -35,16 +38,20 @@ export class GpuCell {
   readonly gpuCount: Int32Array;
   readonly cpuFree: Float64Array;
   readonly memoryFree: Float64Array;
-  /** Sum over the node's devices. */
+  /** The free thousandths of each node, summed over its GPUs. */
   readonly gpuFree: Int32Array;
-  /** Free thousandths of device d of a node at `node * maxGpus + d`. */
+  /** The free thousandths of each GPU. GPU `d` of a node is at index `node * maxGpus + d`. */
   readonly deviceFree: Int16Array;
-  /** GPU thousandths of all nodes, and how many of them tasks have. */
+  /** The cluster's total GPU capacity in thousandths. `allocated` is the amount that tasks use. */
   readonly capacity: number;
   allocated = 0;
-  /** Every placement's node, in order: who keeps results per node looks at those after its last visit. */
+  /**
+   * The node of every placement, in order. Per-node caches read the entries added since their last update.
+   */
   readonly changes: number[] = [];
-  /** Kinds of tasks on each node, by number of devices (`share` for a part of one). */
+  /**
+   * The kinds of tasks on each node: the number of GPUs that they use, or `share` for a fraction of a GPU.
+   */
   readonly kinds: Set<string>[];
 
   constructor(nodes: readonly GpuNode[]) {
@@ -70,7 +77,7 @@ export class GpuCell {
     return this.devicesWith(node, gpuMilli) >= gpus;
   }
 
-  /** How many devices of the node have at least that much free. */
+  /** Returns the number of the node's GPUs that have at least `gpuMilli` thousandths free. */
   devicesWith(node: number, gpuMilli: number): number {
     const first = node * maxGpus;
     const end = first + this.gpuCount[node]!;
@@ -79,7 +86,10 @@ export class GpuCell {
     return count;
   }
 
-  /** Puts a task that fits on the node. `device` (0 … gpus-1) is the one to share; tasks of whole GPUs get free ones. */
+  /**
+   * Places a task that is known to fit. `device` is the index of the GPU that a fractional task shares.
+   * Whole-GPU tasks get unused GPUs.
+   */
   place(node: number, shape: GpuShape, device: number): void {
     const { cpuMilli, memoryMib, gpus, gpuMilli } = shape;
     this.cpuFree[node]! -= cpuMilli;
@@ -102,7 +112,7 @@ export class GpuCell {
   }
 }
 
-/** A part of one device. */
+/** Reports whether the task requests a fraction of a single GPU. */
 export function isShared({ gpus, gpuMilli }: GpuShape): boolean {
   return gpus === 1 && gpuMilli < wholeGpu;
 }

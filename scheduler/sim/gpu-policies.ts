@@ -1,6 +1,7 @@
 /**
- * Placement policies of the GPU study, as in Weng et al. (USENIX ATC'23): a score per node, a whole number of
- * at least 0, the highest wins, ties go to the smallest name; and the device that a task of a part of a GPU shares.
+ * The placement policies of the GPU study, from Weng et al. (USENIX ATC'23). A policy gives each node a
+ * non-negative integer score. The highest score wins, and ties go to the first node by name. A policy also
+ * picks the GPU for a fractional request.
  */
 import type { Random } from '../../lib/random.ts';
 import { Fragmentation } from './fragmentation.ts';
@@ -8,22 +9,25 @@ import { type GpuCell, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from
 
 export interface GpuPolicy {
   readonly name: string;
-  /** Of a node that fits, below 2^15. Depends on the node and the shape alone, so it holds until the node changes. */
+  /**
+   * Scores a feasible node, below 2^15. The score must depend only on the node and the shape, because it is
+   * cached until the node changes.
+   */
   score(cell: GpuCell, node: number, shape: GpuShape): number;
-  /** Which device a sharing task gets; asked only after the node is chosen. */
+  /** Picks the GPU for a fractional request. Called only after the node is chosen. */
   device(cell: GpuCell, node: number, shape: GpuShape): number;
-  /** Picks among all nodes that fit, in place of the score. */
+  /** Picks one of the feasible nodes directly. If implemented, it is used instead of `score`. */
   pick?(feasible: readonly number[]): number;
 }
 
-/** The largest machine of the trace: what requests and free resources are measured by. */
+/** The largest machine in the trace, used to normalize requests and free resources. */
 const largest = { cpuMilli: 128_000, gpuMilli: maxGpus * wholeGpu };
 
-/** The paper's six. What Gantry does is in production-study.ts. */
+/** The six policies from the paper. Gantry's own scheduler is evaluated in production-study.ts. */
 export const policyNames = ['Random', 'DotProd', 'GpuClustering', 'GpuPacking', 'BestFit', 'FGD'] as const;
 export type PolicyName = (typeof policyNames)[number];
 
-/** `workload`: what FGD expects to come. */
+/** Creates a policy by name. `workload` is the task mix that the FGD policy expects. */
 export function makePolicy(name: PolicyName, workload: readonly GpuShape[], random: Random): GpuPolicy {
   switch (name) {
     case 'Random':
@@ -51,14 +55,17 @@ function randomPolicy(random: Random): GpuPolicy {
   };
 }
 
-/** Tetris' alignment, turned round: the less a task's demand points where the node has room, the better. */
+/**
+ * Scores by the inverse of Tetris's alignment: a smaller dot product of the task's requests and the node's
+ * free resources scores higher.
+ */
 function dotProduct(cell: GpuCell, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);
   const gpu = (cell.gpuFree[node]! / largest.gpuMilli) * ((gpus * gpuMilli) / largest.gpuMilli);
   return Math.trunc(100 * (1 - (cpu + gpu) / 2));
 }
 
-/** Gandiva's packing: tasks of one kind together, fuller nodes first. */
+/** Scores like Gandiva's packing: prefers nodes that run tasks with the same GPU count, then fuller nodes. */
 function clustering(cell: GpuCell, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const fullness = Math.trunc((25 * (largest.gpuMilli - cell.gpuFree[node]!)) / largest.gpuMilli);
@@ -67,7 +74,7 @@ function clustering(cell: GpuCell, node: number, shape: GpuShape): number {
   return fullness + (kinds.size === 0 ? 25 : 0);
 }
 
-/** Shared devices first, then free devices of used nodes, then free nodes with few devices. */
+/** Prefers GPUs that are already shared, then free GPUs on nodes in use, then empty nodes with few GPUs. */
 function packing(cell: GpuCell, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const untouched = cell.devicesWith(node, wholeGpu);
@@ -79,14 +86,17 @@ function packing(cell: GpuCell, node: number, shape: GpuShape): number {
   return 100 - Math.trunc(Math.trunc(free / 10) / 10);
 }
 
-/** What is left of cpu and GPU after placing, the less the better. */
+/** Prefers the node with the least CPU and GPU capacity left after placement. */
 function bestFit(cell: GpuCell, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! - cpuMilli) / largest.cpuMilli;
   const gpu = (cell.gpuFree[node]! - gpus * gpuMilli) / largest.gpuMilli;
   return Math.trunc((1 - 0.5 * cpu - 0.5 * gpu) * 100);
 }
 
-/** Fragmentation gradient descent: where placing adds least to (or takes most from) expected fragmentation. */
+/**
+ * Creates the fragmentation gradient descent policy, which prefers the placement that increases expected
+ * fragmentation least.
+ */
 function fragmentationGradient(fragmentation: Fragmentation): GpuPolicy {
   const scoreOn = (cell: GpuCell, node: number, to: { shape: GpuShape; device: number }): number => {
     const grown = fragmentation.afterPlacing(cell, node, to) - fragmentation.of(cell, node);
@@ -118,7 +128,10 @@ function devicesFor({ deviceFree, gpuCount }: GpuCell, node: number, { gpuMilli 
   return devices;
 }
 
-/** Of devices with as much free, the first: the others would score the same. */
+/**
+ * Returns the feasible GPUs, keeping only the first of those with the same free amount, because they would
+ * score the same.
+ */
 function distinctDevices(cell: GpuCell, node: number, shape: GpuShape): number[] {
   const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;
   return devicesFor(cell, node, shape).filter(

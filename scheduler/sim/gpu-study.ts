@@ -1,10 +1,10 @@
 /**
- * The study of Weng et al. (USENIX ATC'23) as a simulation: tasks arrive until they ask for 130 % of all GPUs,
- * each is placed by the policy or turned away for good, none ends. Measured is how much of the GPUs is
- * allocated when so much has arrived. Pure: nodes, tasks, policy and seed in; curve out.
+ * Reproduces the simulation of Weng et al. (USENIX ATC'23). Tasks arrive until their requests reach 130% of
+ * the GPU capacity. Each is placed or permanently rejected, and none finishes. The result is a curve of
+ * allocated against requested GPU capacity, and is deterministic for a given seed.
  *
- * Scores are kept per shape and recomputed for the nodes that changed since that shape's last arrival:
- * the result is that of scoring every node every time, with a thirtieth of the work.
+ * Scores are cached per task shape and recomputed only for changed nodes, which gives the same result as
+ * scoring every node with about a thirtieth of the work.
  */
 import { type Random, shuffled } from '../../lib/random.ts';
 import { DecisionHash } from '../core/cell/decision-hash.ts';
@@ -12,7 +12,10 @@ import { GpuCell, type GpuNode, type GpuShape, isShared } from './gpu-cell.ts';
 import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {
-  /** GPU thousandths allocated, in percent of capacity, when 0, 1, … 130 % have arrived. Empty without GPUs. */
+  /**
+   * The allocated percentage of GPU capacity when the arrived requests reach 0%, 1%, … 130% of capacity.
+   * Empty if the cluster has no GPUs.
+   */
   allocation: number[];
   placed: number;
   refused: number;
@@ -21,18 +24,18 @@ export interface GpuStudyResult {
 
 const unfit = -1;
 
-/** What is known of one shape on every node, as of `seen` changes of the cell. */
+/** The cached score of one task shape on every node, as of the first `seen` placements. */
 interface ShapeScores {
   scores: Int16Array;
   seen: number;
 }
 
-/** Who places the tasks, in a cell of its own. */
+/** A scheduler under test, with its own simulated cluster. */
 export interface GpuScheduler {
-  /** GPU thousandths of all nodes, and how many of them tasks have. */
+  /** The cluster's total GPU capacity in thousandths. `allocated` is the amount that tasks use. */
   readonly capacity: number;
   readonly allocated: number;
-  /** Places the task; gives its node, undefined when it fits nowhere. */
+  /** Places the task and returns its node, or undefined if no node fits. */
   schedule(shape: GpuShape): number | string | undefined;
 }
 
@@ -44,7 +47,7 @@ export function runGpuStudy(
   return study(new PolicyScheduler(nodes, policy), arrivals);
 }
 
-/** Ends early once more than `mayRefuse` were turned away. */
+/** Runs the study on one scheduler. Stops early once more than `mayRefuse` tasks have been rejected. */
 export function study(
   scheduler: GpuScheduler,
   arrivals: readonly GpuShape[],
@@ -68,7 +71,10 @@ export function study(
   return { allocation, placed, refused, decisionHash: hash.toString() };
 }
 
-/** All of the workload, then tasks drawn from it until they ask for `ratio` of the capacity, in random order. */
+/**
+ * Pads the workload with random samples of itself until its GPU requests reach `ratio` times the capacity,
+ * then shuffles it.
+ */
 export function inflate(
   workload: readonly GpuShape[],
   { capacity, ratio, random }: { capacity: number; ratio: number; random: Random },
@@ -84,7 +90,10 @@ export function inflate(
   return shuffled(arrivals, random);
 }
 
-/** The nodes under new names in a random order, which the ties follow: an order of the trace's own would count otherwise. */
+/**
+ * Shuffles and renames the nodes. Ties are broken by name, so the trace's own node order would otherwise bias
+ * the result.
+ */
 export function renamed(nodes: readonly GpuNode[], random: Random): GpuNode[] {
   const digits = `${nodes.length}`.length;
   return shuffled(nodes, random).map((node, at) => ({ ...node, name: `${at}`.padStart(digits, '0') }));
@@ -142,7 +151,7 @@ export class PolicyScheduler implements GpuScheduler {
   }
 }
 
-/** The first of the highest. */
+/** Returns the first node with the highest score, or undefined if no node fits. */
 function bestOf(scores: Int16Array): number | undefined {
   let best = 0;
   for (let node = 1; node < scores.length; node++) if (scores[node]! > scores[best]!) best = node;

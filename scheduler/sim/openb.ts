@@ -1,11 +1,11 @@
 /**
- * The openb traces (Alibaba clusterdata, cluster-trace-gpu-v2023) as nodes and tasks of the GPU study.
- * CSV text in; tasks of equal requests share one shape.
+ * Parses the openb CSV traces (Alibaba clusterdata, cluster-trace-gpu-v2023) into nodes and tasks for the GPU
+ * study. Tasks with equal requests share one shape object.
  */
 import { countOf, parseCsv } from './csv.ts';
 import type { GpuNode, GpuShape } from './gpu-cell.ts';
 
-/** Throws ApiError BadRequest naming the line that is wrong. */
+/** Parses an openb node list. Throws ApiError BadRequest with the number of the invalid line. */
 export function openbNodes(text: string, name: string): GpuNode[] {
   const columns = ['sn', 'cpu_milli', 'memory_mib', 'gpu', 'model'];
   return parseCsv(text, name, columns).map((record, index) => {
@@ -20,7 +20,9 @@ export function openbNodes(text: string, name: string): GpuNode[] {
   });
 }
 
-/** In the order of the file. Throws ApiError BadRequest naming the line that is wrong. */
+/**
+ * Parses an openb task list in file order. Throws ApiError BadRequest with the number of the invalid line.
+ */
 export function openbTasks(text: string, name: string): GpuShape[] {
   const shapes = new Map<string, GpuShape>();
   const columns = ['name', 'cpu_milli', 'memory_mib', 'num_gpu', 'gpu_milli'];

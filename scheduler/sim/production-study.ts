@@ -1,6 +1,6 @@
 /**
- * The GPU study (gpu-study.ts) of what runs in production: the scheduler's own core with one of its profiles
- * places the tasks, knowing of the workload only what it has placed so far.
+ * Runs the GPU study (gpu-study.ts) with Gantry's real scheduler and one of its profiles. The scheduler knows
+ * only the tasks that it has placed so far, not the future workload.
  */
 
 import { defaultScheduler } from '../../api/kinds/names.ts';
@@ -22,7 +22,9 @@ export class ProductionStudy implements GpuScheduler {
   readonly #profile: Profile;
   readonly #index: ClassIndex;
   readonly #tasks = new Map<GpuShape, SchedulingTask>();
-  /** Nothing ever ends here: what did not fit will not. */
+  /**
+   * The task shapes that did not fit. Tasks never finish in this study, so these shapes will never fit later.
+   */
   readonly #refused = new Set<GpuShape>();
   #count = 0;
 

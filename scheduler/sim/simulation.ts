@@ -1,6 +1,6 @@
 /**
- * The production scheduler (cluster state, queue, decider) on a clock of its own over a trace.
- * Pure: the same nodes and tasks give the same result and decision hash.
+ * Replays a trace through the real scheduler (cluster state, queue and decider) on a simulated clock.
+ * Deterministic: the same nodes and tasks give the same result and decision hash.
  */
 import { type CellObjects, objectsOf } from '../cell-objects.ts';
 import { Profile } from '../core/profile.ts';
@@ -11,9 +11,9 @@ import { type Fate, Work } from './work.ts';
 export interface SimResult {
   fates: Fate[];
   samples: Sample[];
-  /** Shares of all allocatable, by resource; the mean over time. */
+  /** The time-averaged and peak requested fraction of each resource's allocatable total. */
   utilisation: Record<string, { mean: number; peak: number }>;
-  /** When the cell was fullest. */
+  /** The trace time at which the cluster was fullest. */
   peakAt: number;
   decisionHash: string;
 }
@@ -22,7 +22,7 @@ const wantedSamples = 200;
 
 export interface SimulationOptions extends Omit<CellObjects, 'nodes'> {
   profile?: Profile;
-  /** False: no task displaces others. */
+  /** Whether tasks may preempt lower-priority tasks. Defaults to true. */
   preempts?: boolean;
 }
 

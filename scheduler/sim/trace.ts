@@ -1,14 +1,19 @@
 /**
- * What a simulation is fed with: nodes and a trace of tasks, from CSV or JSON text. Out come Node and Task
- * objects as the API server would store them, so the production core needs nothing of its own for traces.
+ * Parses simulation input, a node list and a task trace in CSV or JSON, into Node and Task objects as the API
+ * server would store them. The scheduler therefore needs no special support for traces.
  *
- *   nodes   CSV name,cpu,memory[,pods][,RESOURCE…][,label:KEY…] · openb's node list · JSON of Node objects
- *   trace   CSV arrival,cpu,memory[,name][,duration][,count][,priority][,job][,RESOURCE…] · openb's pod list ·
- *           JSON of records with the same names · JSON of Task objects (a checkpoint: bound tasks run) ·
- *           Fenzo's list of tasks, which has no times: all come at once, and stay
+ * Node formats:
+ * - CSV with the columns name,cpu,memory[,pods][,RESOURCE…][,label:KEY…]
+ * - an openb node list, or JSON Node objects
  *
- * Times are seconds from any one moment on. A task without duration never ends. 1000 of a node's
- * gantry.dev/gpu-milli are a GPU, a device of its own; what openb calls gpu is such a one.
+ * Trace formats:
+ * - CSV with the columns arrival,cpu,memory[,name][,duration][,count][,priority][,job][,RESOURCE…], or JSON
+ *   records with the same fields
+ * - an openb pod list, or JSON Task objects (a checkpoint, in which bound tasks are running)
+ * - a Fenzo task list, which has no times, so all tasks arrive at once and never finish
+ *
+ * Times are seconds from an arbitrary origin. A task without a duration never finishes. Each 1000 of a node's
+ * gantry.dev/gpu-milli, like each openb `gpu`, becomes one GPU device.
  */
 import { defaultScheduler, hostnameLabel } from '../../api/kinds/names.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
@@ -20,16 +25,16 @@ import { type CsvRecord, countOf, parseCsv } from './csv.ts';
 
 export interface SimTask {
   task: Task;
-  /** Seconds. */
+  /** The task's arrival time in seconds. */
   arrival: number;
-  /** Seconds it runs once placed; undefined: for ever. */
+  /** How many seconds the task runs once placed. If unset, it never finishes. */
   duration?: number;
 }
 
 const gpuMilli = 'gantry.dev/gpu-milli';
 const gpuModel = 'gantry.dev/gpu-model';
 
-/** Throws ApiError BadRequest naming the line that is wrong. */
+/** Parses a node list. Throws ApiError BadRequest with the number of the invalid line. */
 export function parseNodes(text: string, name: string): Node[] {
   const objects = jsonItems(text, name)?.map((object) => checkedKind<Node>(object, Node.kind, name));
   const nodes =
@@ -42,7 +47,10 @@ export function parseNodes(text: string, name: string): Node[] {
   return nodes;
 }
 
-/** In the order of arrival. Throws ApiError BadRequest naming the line that is wrong. */
+/**
+ * Parses a trace and sorts its tasks by arrival. Throws ApiError BadRequest with the number of the invalid
+ * line.
+ */
 export function parseTrace(text: string, name: string): SimTask[] {
   const items = jsonItems(text, name) ?? parseCsv(text, name);
   const tasks = items.flatMap((item, index) => {
@@ -63,8 +71,7 @@ function refuseTwins(objects: readonly (Node | Task)[], file: string): void {
   const seen = new Set<string>();
   for (const object of objects) {
     const key = keyOf(object);
-    if (seen.has(key))
-      throw new ApiError('BadRequest', `${file}: the name ${JSON.stringify(key)} is there twice`);
+    if (seen.has(key)) throw new ApiError('BadRequest', `${file}: duplicate name ${JSON.stringify(key)}`);
     seen.add(key);
   }
 }
@@ -78,16 +85,19 @@ function jsonItems(text: string, name: string): Record<string, unknown>[] | unde
   } catch (error) {
     throw new ApiError('BadRequest', `${name}: ${(error as Error).message}`);
   }
-  throw new ApiError('BadRequest', `${name}: is neither a list nor an object with items`);
+  throw new ApiError('BadRequest', `${name}: must contain a JSON array or an object with an "items" array`);
 }
 
 function checkedKind<T>(object: Record<string, unknown>, kind: string, name: string): T {
   if (object['kind'] !== kind || !object['metadata'] || !object['spec'] || !object['status'])
-    throw new ApiError('BadRequest', `${name}: holds something that is no ${kind} object`);
+    throw new ApiError('BadRequest', `${name}: contains an item that is not a valid ${kind} object`);
   return object as T;
 }
 
-/** A bound task runs from the start; one that waits arrived when it was made. */
+/**
+ * Converts a task from a cluster checkpoint. It arrives at its creation time and, if it is already bound,
+ * starts running immediately.
+ */
 export function checkpointTask(task: Task): SimTask {
   const created = Date.parse(task.metadata.creationTimestamp ?? '') / 1000;
   return { task, arrival: Number.isNaN(created) ? 0 : created };
@@ -183,7 +193,7 @@ function openbTask(record: CsvRecord, place: string): SimTask {
   };
 }
 
-/** Memory and disk are in Mesos' megabytes. */
+/** Converts a Fenzo task record, whose memory and disk are in Mesos megabytes (MiB). */
 function fenzoTask(record: CsvRecord, place: string): SimTask {
   const amount = (column: string, unit: string): string =>
     quantityOf({ [column]: `${record[column] ?? ''}${unit}` }, column, place);
@@ -197,7 +207,7 @@ function fenzoTask(record: CsvRecord, place: string): SimTask {
   return { task: taskOf(record['id'] ?? '', 0, { containers }), arrival: 0 };
 }
 
-/** Those that arrive in its last hours. */
+/** Returns the tasks that arrive in the last `hours` hours of the trace. */
 export function lastHours(trace: readonly SimTask[], hours = Number.POSITIVE_INFINITY): readonly SimTask[] {
   const from = (trace.at(-1)?.arrival ?? 0) - hours * 3600;
   return trace.filter(({ arrival }) => arrival >= from);
@@ -225,11 +235,14 @@ function taskOf(
 function quantityOf(record: CsvRecord, column: string, place: string): string {
   const text = record[column] ?? '';
   if (!isQuantity(text))
-    throw new ApiError('BadRequest', `${place}: ${column}: ${JSON.stringify(text)} is not a quantity`);
+    throw new ApiError('BadRequest', `${place}: ${column}: ${JSON.stringify(text)} is not a valid quantity`);
   return text;
 }
 
-/** Throws ApiError BadRequest when tasks ask for what no node has, and what no cluster could: a misspelt column. */
+/**
+ * Throws ApiError BadRequest if tasks request a resource that no node has and that is not an extended
+ * resource, which indicates a misspelled column.
+ */
 export function refuseUnknownAmounts(nodes: readonly Node[], trace: readonly SimTask[]): void {
   const offered = new Set(nodes.flatMap(({ status }) => Object.keys(status.allocatable ?? {})));
   const asked = new Set(
@@ -237,12 +250,12 @@ export function refuseUnknownAmounts(nodes: readonly Node[], trace: readonly Sim
       task.spec.containers.flatMap(({ resources }) => Object.keys(resources?.requests ?? {})),
     ),
   );
-  // A cell without GPUs may well be asked for one.
+  // Allow extended resources: a trace may request a GPU from a cluster that has none.
   const unknown = [...asked].find((name) => !offered.has(name) && !name.includes('/'));
   if (unknown === undefined || nodes.length === 0) return;
   const has = [...offered].join(', ');
   throw new ApiError(
     'BadRequest',
-    `tasks ask for ${JSON.stringify(unknown)}, which no node has: columns are called as on the nodes, ${has}`,
+    `tasks request the resource ${JSON.stringify(unknown)}, which no node has; resource columns must match the nodes' resources: ${has}`,
   );
 }

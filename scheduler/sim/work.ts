@@ -1,6 +1,7 @@
 /**
- * The tasks of a trace on the scheduler's core: they arrive, wait, run for their duration, end. Whoever is displaced
- * ends at once, waits again, and does all of its work anew. Time is set from outside.
+ * Runs the tasks of a trace through the scheduler core: they arrive, wait, run for their duration and finish.
+ * A preempted task terminates immediately, is requeued and starts its work over. The caller advances the
+ * time.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -13,13 +14,16 @@ import { unbound } from '../placed-task.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from '../scheduler-core.ts';
 import type { SimTask } from './trace.ts';
 
-/** What became of one task. Times in seconds of the trace. */
+/** The history of one simulated task. Times are in seconds of trace time. */
 export interface Fate {
   arrival: number;
-  /** For the last time; undefined: it never found a node, or was displaced and found no other. */
+  /**
+   * The time of the task's last placement. Undefined if it was never placed, or was evicted and not placed
+   * again.
+   */
   placedAt: number | undefined;
   endedAt: number | undefined;
-  /** When it ran for nothing. */
+  /** The periods during which the task ran before being evicted. This work was lost. */
   displaced: { from: number; until: number }[];
   asked: SimTask;
 }
@@ -31,18 +35,18 @@ interface Running {
   endsAt: number;
 }
 
-/** Hears what becomes of tasks. */
+/** Callbacks for the lifecycle events of simulated tasks. */
 export interface WorkListener {
   onArrival?(task: SchedulingTask): void;
-  /** `bound`: as the API server would have it. */
+  /** Called when a task starts. `bound` is the Task as the API server would store it after binding. */
   onStart?(task: SchedulingTask, bound: Task): void;
   onEnd?(task: SchedulingTask, node: string): void;
 }
 
-/** Tasks decided in one go, as in production. */
+/** The maximum number of tasks per scheduling batch, as in the real scheduler. */
 const maxBatch = 500;
 
-/** Time as the events of the trace set it; nothing in a simulation waits for it. */
+/** A clock that is advanced by the events of the trace. It supports no timers. */
 class TraceClock implements Clock {
   seconds = 0;
 
@@ -55,7 +59,7 @@ class TraceClock implements Clock {
   }
 
   after(): never {
-    throw new ApiError('InternalError', 'the clock of a simulation has no timers');
+    throw new ApiError('InternalError', 'the simulation clock does not support timers');
   }
 }
 
@@ -65,7 +69,7 @@ export class Work {
   readonly #clock = new TraceClock();
   readonly #trace: readonly SimTask[];
   readonly #listener: WorkListener;
-  /** By uid. */
+  /** The running tasks, by UID. */
   readonly #running = new Map<string, Running>();
   readonly #ends = new Heap<Running>((left, right) => left.endsAt - right.endsAt);
   #next = 0;
@@ -85,7 +89,7 @@ export class Work {
     return this.#clock.seconds;
   }
 
-  /** Infinity when nothing more will ever happen by itself. */
+  /** Returns the time of the next arrival, completion or backoff expiry, or infinity if there is none. */
   nextMoment(): number {
     return Math.min(
       this.#trace[this.#next]?.arrival ?? Number.POSITIVE_INFINITY,
@@ -94,7 +98,7 @@ export class Work {
     );
   }
 
-  /** Everything that happens until then, and what the scheduler makes of it. */
+  /** Advances the time, processes the completions and arrivals up to it, and runs the scheduler. */
   passTo(seconds: number): void {
     this.#clock.seconds = seconds;
     this.#endTasks();
@@ -156,13 +160,16 @@ export class Work {
     }
   }
 
-  /** How long it has run counts when victims are chosen. */
+  /**
+   * Returns the task as bound and running. It needs a start time, because runtime affects the choice of
+   * preemption victims.
+   */
   #started({ spec, ...task }: Task, place: Pick<Task['spec'], 'nodeName' | 'lent'>): Task {
     const startTime = timestamp(this.#clock.now());
     return { ...task, spec: { ...spec, ...place }, status: { phase: 'Running', startTime } };
   }
 
-  /** Ends the task where it runs; it waits again. */
+  /** Evicts a running task and puts it back in the queue. */
   displace(uid: string): void {
     const victim = this.#running.get(uid);
     if (!victim) return;

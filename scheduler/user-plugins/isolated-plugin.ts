@@ -1,7 +1,7 @@
 /**
- * A user's plugin as one of the core's: asked in its sandbox about all nodes at once, and again about a node
- * that has changed in what the plugin reads. One that throws, takes too long or answers nonsense is off from then on: it refuses and
- * scores nothing, and whoever listens is told.
+ * Adapts a user-written plugin to the scheduler's plugin interface. The plugin is called in its sandbox once
+ * for all nodes, and again for each node whose relevant fields change. A plugin that throws, times out or
+ * returns an invalid result is disabled: it no longer filters or scores, and `onFailure` is called.
  */
 import type { PluginAmounts, PluginNode } from '../../client/scheduler-plugin.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
@@ -17,13 +17,16 @@ export interface PluginFailure {
 export interface IsolatedPluginOptions {
   sandbox: Pick<PluginSandbox, 'call'>;
   description: PluginDescription;
-  /** Absent: what it throws ends the decision, and it stays on. */
+  /**
+   * Called when the plugin fails and is disabled. If unset, the error aborts the current decision and the
+   * plugin stays enabled.
+   */
   onFailure?: (failure: PluginFailure) => void;
 }
 
 type Point = 'filter' | 'score';
 
-/** Answers by slot, each good for the node as it was. */
+/** The plugin's cached results by node slot. Each is valid for the node generation in `asOf`. */
 interface Answers<T> {
   task: SchedulingTask;
   values: (T | undefined)[];
@@ -34,7 +37,7 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
   const { name, filters, scores, readsFree } = description;
   let isOff = false;
 
-  /** Number of the last change of the node that matters here. */
+  /** Returns the sequence number of the node's last change that is visible to the plugin. */
   function changeOf({ generation, factsGeneration }: Snapshot, slot: number): number {
     return (readsFree ? generation : factsGeneration)[slot]!;
   }
@@ -100,10 +103,12 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
 function checked(point: Point, said: unknown): unknown {
   if (point === 'filter') {
     if (said === null || (typeof said === 'string' && said !== '')) return said ?? undefined;
-    throw new TypeError(`filter() gave ${JSON.stringify(said)}, neither a reason nor undefined`);
+    throw new TypeError(
+      `filter() returned ${JSON.stringify(said)}; it must return a non-empty reason or undefined`,
+    );
   }
   if (typeof said === 'number' && said >= 0 && said <= 100) return said;
-  throw new TypeError(`score() gave ${JSON.stringify(said)}, not a number from 0 to 100`);
+  throw new TypeError(`score() returned ${JSON.stringify(said)}; it must return a number from 0 to 100`);
 }
 
 function pluginTask({ identity, requests, priority, nodeSelector }: SchedulingTask) {

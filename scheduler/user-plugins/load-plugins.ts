@@ -1,5 +1,6 @@
 /**
- * Reads a file of user plugins (TypeScript or JavaScript, what it imports included) and makes them the profile's.
+ * Loads user-written scheduler plugins from a TypeScript or JavaScript file, including its imports, as
+ * entries for a profile.
  */
 import { readFile } from 'node:fs/promises';
 import { extname } from 'node:path';
@@ -12,7 +13,10 @@ export class UserPlugins {
   readonly entries: readonly PluginEntry[];
   readonly #listeners: ((failure: PluginFailure) => void)[] = [];
 
-  /** `code`: a CommonJS module. Throws ApiError Invalid. */
+  /**
+   * Loads plugins from `code`, which must be a CommonJS module. Throws ApiError Invalid if it is not a valid
+   * plugin module.
+   */
   constructor(code: string, file: string) {
     const sandbox = new PluginSandbox(code, file);
     const onFailure = (failure: PluginFailure): void => {
@@ -24,23 +28,23 @@ export class UserPlugins {
     }));
   }
 
-  /** Hears of plugins that were switched off, once each. */
+  /** Registers a listener that is called once for each plugin that fails and is disabled. */
   onFailure(listener: (failure: PluginFailure) => void): void {
     this.#listeners.push(listener);
   }
 }
 
-/** Throws ApiError Invalid that names the file. */
+/** Loads the plugins in a file. Throws ApiError Invalid, naming the file, if they cannot be loaded. */
 export async function loadUserPlugins(file: string): Promise<UserPlugins> {
   return new UserPlugins(await codeOf(file), file);
 }
 
-/** As one CommonJS module; a file that says it is one (.cjs) is taken as it stands. */
+/** Returns the file bundled as a single CommonJS module. A .cjs file is used unchanged. */
 async function codeOf(file: string): Promise<string> {
   try {
     return extname(file) === '.cjs' ? await readFile(file, 'utf8') : await bundled(file);
   } catch (error) {
-    throw new ApiError('Invalid', `plugins ${file}: ${textOf(error)}`);
+    throw new ApiError('Invalid', `cannot load scheduler plugins from ${file}: ${textOf(error)}`);
   }
 }
 
@@ -58,14 +62,14 @@ async function bundled(file: string): Promise<string> {
   return outputFiles[0]?.text ?? '';
 }
 
-/** Only whoever has plugins needs it, so an installation may have left it out. */
+/** Imports esbuild on demand. Only user plugins need it, so an installation may omit it. */
 async function esbuild(): Promise<typeof import('esbuild')> {
   try {
     return await import('esbuild');
   } catch {
     throw new ApiError(
       'Invalid',
-      'esbuild, which makes one module of TypeScript and of ES modules, is not installed: npm install esbuild, or write CommonJS (.cjs)',
+      'esbuild is not installed, but is needed to bundle TypeScript and ES module plugins: run npm install esbuild, or write the plugins as CommonJS (.cjs)',
     );
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Where user plugins run: a context of its own with a time limit, which nothing but text goes into and comes
- * out of. Guards against mistakes (throwing, looping, changing what it was given), not against malice: the
- * file is the operator's own.
+ * Runs user-written plugins in a separate VM context with a timeout, exchanging only JSON strings. It
+ * protects against mistakes such as exceptions, infinite loops and modified arguments. It is not a security
+ * boundary, because the operator supplies the file.
  */
 import { createContext, runInContext } from 'node:vm';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -22,7 +22,10 @@ export interface PluginCall {
   nodes: readonly PluginNode[];
 }
 
-/** Of a call, which asks about all nodes at once. Generous: a machine may be loaded, an endless loop has no end. */
+/**
+ * The timeout for one call, which covers all nodes. It is generous, because it only needs to catch infinite
+ * loops and must not fire on a busy machine.
+ */
 const budgetMs = 1000;
 
 const describe = `(() => {
@@ -43,7 +46,10 @@ export class PluginSandbox {
   readonly plugins: readonly PluginDescription[];
   readonly #context: Record<string, unknown>;
 
-  /** `code`: the file as a CommonJS module. Throws ApiError Invalid. */
+  /**
+   * Evaluates `code`, the plugin file as a CommonJS module. Throws ApiError Invalid if it fails or exports an
+   * invalid plugin.
+   */
   constructor(code: string, file: string) {
     this.#context = createContext(
       { module: { exports: {} } },
@@ -60,13 +66,19 @@ export class PluginSandbox {
     }
     for (const { name, weight, filters, scores } of this.plugins) {
       if (typeof name !== 'string' || name === '' || !(filters || scores))
-        throw new ApiError('Invalid', `${file}: a plugin has a name, and filter() or score()`);
+        throw new ApiError(
+          'Invalid',
+          `${file}: each plugin must have a name and a filter() or score() function`,
+        );
       if (!Number.isInteger(weight) || weight < 0)
-        throw new ApiError('Invalid', `${file}: the weight of ${name} is not a whole number`);
+        throw new ApiError('Invalid', `${file}: the weight of plugin ${name} must be a non-negative integer`);
     }
   }
 
-  /** One answer per node, of whatever type; null for undefined. Throws what the plugin throws, or that it took too long. */
+  /**
+   * Calls a plugin and returns one unvalidated result per node, with null for undefined. Throws the plugin's
+   * error or a timeout error.
+   */
   call(call: PluginCall): unknown[] {
     this.#context['call'] = JSON.stringify(call);
     return JSON.parse(String(this.#run(answer))) as unknown[];
@@ -77,7 +89,10 @@ export class PluginSandbox {
   }
 }
 
-/** Errors of another context are no Errors here. */
+/**
+ * Returns an error's message. It avoids `instanceof Error`, which is false for errors from another VM
+ * context.
+ */
 export function textOf(error: unknown): string {
   const { message } = (error ?? {}) as { message?: unknown };
   return typeof message === 'string' ? message : String(error);

@@ -1,25 +1,28 @@
 /**
- * What would let a pending task be placed. An idea is a guess about what stands in its way; a counterfactual
- * is an idea that was tried on a fork of the cell and worked.
+ * Types for the changes that would make a pending task schedulable. An Idea is an untested change, and a
+ * Counterfactual is an idea that worked when simulated on a copy of the cluster.
  */
 import type { Assumption } from './forked-cell.ts';
 
-/** One word; those of relaxations are the plugins' to choose. */
+/**
+ * A one-word category for a suggested change, such as `uncordon`. Plugins choose the categories of their own
+ * suggestions.
+ */
 export type IdeaKind = string;
 
 export interface Idea {
   kind: IdeaKind;
-  /** Begins with "if" or "when": `if node n1 were uncordoned`. */
+  /** The condition shown to users, starting with "if" or "when", such as `if node n1 were uncordoned`. */
   text: string;
   assumption: Assumption;
 }
 
 export interface Counterfactual {
-  /** Several: they work together, not alone. */
+  /** The categories of the changes. If there are several, they only work in combination. */
   kinds: readonly IdeaKind[];
   text: string;
-  /** Where the task would go then. */
+  /** The node on which the task would be scheduled after the changes. */
   node: string;
-  /** With these the core placed the task; for whoever wants to try again. */
+  /** The assumptions under which the task was placed, so that the simulation can be repeated. */
   assumptions: readonly Assumption[];
 }

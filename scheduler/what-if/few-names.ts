@@ -1,8 +1,10 @@
-/** Lists in sentences: of a hundred pools or nodes, nobody reads all names. */
+/**
+ * The maximum number of names listed in a message, which keeps it readable with hundreds of pools or nodes.
+ */
 
 const namedAtMost = 5;
 
-/** Each name once: "a, b, c, d, e and 95 more". */
+/** Formats a list of names without duplicates, such as "a, b, c, d, e and 95 more". */
 export function fewNames(names: readonly string[]): string {
   const all = [...new Set(names)];
   const more = all.length > namedAtMost ? ` and ${all.length - namedAtMost} more` : '';

@@ -1,9 +1,10 @@
 /**
- * A copy of a cell to ask questions of: nodes and tasks as they are, decided on by the production core. An
- * assumption ("if n1 were uncordoned") holds for one question and is taken back, so every question is
- * asked of the same cell.
+ * A copy of the cluster for what-if queries, which are evaluated by the real scheduling algorithm. An
+ * assumption ("if n1 were uncordoned") applies to one query and is then reverted, so every query sees the
+ * same cluster.
  *
- * Invariant: between two questions the cell is as it was built, but for what `place` put into it, and `relocate` moved.
+ * Invariant: between queries, the copy differs from its initial state only by calls to `place` and
+ * `relocate`.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -18,23 +19,23 @@ import { Profile } from '../core/profile.ts';
 import { type Decision, type RankedNode, rankNodes, scheduleTask } from '../core/schedule.ts';
 import { unbound } from '../placed-task.ts';
 
-/** What is assumed for one question. Everything absent is as it is. */
+/** Hypothetical changes for one what-if query. Anything unset stays as it is. */
 export interface Assumption {
-  /** The asked task, changed. */
+  /** Returns a modified version of the task being scheduled. */
   task?: (task: Task) => Task;
-  /** Nodes in place of those of the same name, or beside them. */
+  /** Nodes to add, or to substitute for existing nodes with the same name. */
   nodes?: readonly Node[];
-  /** Tasks of the cell that would be over. */
+  /** Running tasks to treat as terminated. */
   ended?: readonly Task[];
-  /** It is tried on lent room, if it may go there, instead of room of its own. */
+  /** Whether to schedule the task on reclaimed resources instead of regular capacity, if it is eligible. */
   lent?: true;
 }
 
 export class ForkedCell {
   readonly nodes: readonly Node[];
-  /** Those that hold something of a node. */
+  /** The tasks that are bound to a node and have not terminated. */
   readonly tasks: readonly Task[];
-  /** Those that are over. */
+  /** The tasks that have terminated. */
   readonly finished: readonly Task[];
   readonly #state = new ClusterState(() => {});
   readonly #nodesByName: ReadonlyMap<string, Node>;
@@ -54,7 +55,10 @@ export class ForkedCell {
     for (const task of this.tasks) this.#state.setTask(task);
   }
 
-  /** For questions that the scheduler asks itself; they leave the cell as it is. */
+  /**
+   * Returns the state and scheduling function needed to run the scheduler's own searches, which leave the
+   * copy unchanged.
+   */
   get tools(): MovingTools {
     return {
       state: this.#state,
@@ -70,13 +74,13 @@ export class ForkedCell {
     return this.#profile.queueSort;
   }
 
-  /** Everything the plugins think the task could do without. */
+  /** Returns every constraint that a plugin suggests removing from the task. */
   relaxationsOf(task: Task): Relaxation[] {
     const asked = schedulingTask(task);
     return this.#profile.plugins.flatMap((plugin) => plugin.relax?.(task, this.snapshot, asked) ?? []);
   }
 
-  /** Where the task would go now, under all the assumptions together. */
+  /** Returns the scheduling decision for the task with all of the assumptions applied. */
   decide(task: Task, assumptions: readonly Assumption[] = []): Decision {
     const nodes = assumptions.flatMap((assumption) => assumption.nodes ?? []);
     const ended = assumptions.flatMap((assumption) => assumption.ended ?? []);
@@ -94,7 +98,7 @@ export class ForkedCell {
     }
   }
 
-  /** The nodes that would take a task of the cell now if it were not there, best first. */
+  /** Ranks the feasible nodes for an already placed task as if it were being scheduled now, best first. */
   rank(task: Task): RankedNode[] {
     const { uid = '' } = task.metadata;
     this.#state.removeTask(uid);
@@ -105,18 +109,18 @@ export class ForkedCell {
     }
   }
 
-  /** Puts the task on the node for good: the next questions see it there. */
+  /** Places the task on the node permanently, so that later queries see it there. */
   place(task: Task, node: string): void {
     this.#state.assume(schedulingTask(task), node);
   }
 
-  /** The task is on that node from now on, and on its own no more. */
+  /** Moves a placed task to another node, for all later queries. */
   relocate(task: Task, node: string): void {
     this.#state.removeTask(task.metadata.uid ?? '');
     this.#state.assume(schedulingTask(unbound(task)), node);
   }
 
-  /** It is where it was again. */
+  /** Moves a relocated task back to its original node. */
   restore(task: Task): void {
     this.#state.removeTask(task.metadata.uid ?? '');
     this.#state.setTask(task);

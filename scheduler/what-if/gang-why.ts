@@ -1,6 +1,7 @@
 /**
- * Why is a gang pending, and what would change that? As for one task (why.ts), but what is tried is tried on all
- * its waiting members at once, by the production decider: an idea that helps one of them alone is not told.
+ * Explains why a gang is pending and which changes would make it schedulable. It works like why.ts, but
+ * simulates each change for all pending members together, so a change that helps only one member is not
+ * suggested.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import type { Counterfactual, Idea } from './counterfactual.ts';
@@ -10,11 +11,11 @@ import { type CellCopy, planTasks } from './plan-tasks.ts';
 import { demandIdeas } from './task-ideas.ts';
 import type { Why } from './why.ts';
 
-/** Ideas tried; each is a decision on the whole gang. */
+/** The maximum number of changes to simulate. Each requires scheduling the whole gang. */
 const maxTries = 100;
 const maxFound = 6;
 
-/** `members` wait, and `task` is one of them. */
+/** Explains why a gang is pending. `members` are its pending tasks, which include `task`. */
 export function whyGangPending(cell: CellCopy, task: Task, members: readonly Task[]): Why {
   const [first] = placesOf(cell, task, members);
   if (first.node !== undefined) return { fits: true, node: first.node };
@@ -26,7 +27,10 @@ export function whyGangPending(cell: CellCopy, task: Task, members: readonly Tas
     ...moreNodes(cell.nodes, task),
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
-  /** The least of a kind that helps is enough; jobs are each another. */
+  /**
+   * The kinds of change already suggested. Only the smallest change of each kind is reported, except that
+   * each finishing job is reported separately.
+   */
   const told = new Set<string>();
   for (const { kind, text, assumption } of ideas) {
     const { nodes = [], ended = [], task: change = (one) => one } = assumption;
@@ -52,14 +56,14 @@ function placesOf(cell: CellCopy, task: Task, members: readonly Task[]) {
   return [mine[0] ?? planned[0]!] as const;
 }
 
-/** The largest minimum that would do comes first. */
+/** Suggests lower values for the gang's `minMember`, largest first. */
 function fewerMembers({ spec: { gang } }: Task): Idea[] {
   if (!gang) return [];
   return Array.from({ length: gang.minMember - 1 }, (_, less) => gang.minMember - 1 - less)
     .slice(0, maxTries / 4)
     .map((minMember) => ({
       kind: 'gang',
-      text: `if its gang needed ${minMember} at once`,
+      text: `if the gang's minMember were ${minMember}`,
       assumption: { task: (task) => ({ ...task, spec: { ...task.spec, gang: { ...gang, minMember } } }) },
     }));
 }
@@ -69,7 +73,7 @@ function moreNodes(nodes: readonly Node[], { spec: { gang } }: Task): Idea[] {
   if (!gang || !model) return [];
   return Array.from({ length: Math.min(gang.minMember, maxTries / 4) }, (_, at) => at + 2).map((count) => ({
     kind: 'nodeAdded',
-    text: `if ${count} more nodes like ${model.metadata.name} came`,
+    text: `if ${count} more nodes like ${model.metadata.name} were added`,
     assumption: { nodes: Array.from({ length: count }, (_, at) => oneMoreLike(model, at + 1)) },
   }));
 }

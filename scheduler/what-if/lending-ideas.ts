@@ -1,4 +1,7 @@
-/** Ideas about lent room: that nodes lend more of what production reserves there, or that the task would take what they lend. */
+/**
+ * Suggests overcommit changes for a pending task: that a node reclaims more of what its production tasks
+ * request, or that the task accepts reclaimed resources.
+ */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { mayBorrow, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
@@ -29,11 +32,11 @@ export function lendingIdeas(cell: ForkedCell, { spec }: Task): Idea[] {
 
 const borrowing: Idea = {
   kind: 'borrow',
-  text: 'if it took lent room (lentRoom: Allowed)',
+  text: 'if it accepted reclaimed resources (lentRoom: Allowed)',
   assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
 };
 
-/** By node. */
+/** Returns the total requests, by node, of the tasks whose unused resources can be reclaimed. */
 function reservedByOwners({ tasks }: ForkedCell): Map<string, ResourceAmounts> {
   const reserved = new Map<string, ResourceAmounts>();
   for (const { spec } of tasks) {
@@ -50,7 +53,7 @@ function lendingAll(node: Node, reserved: ResourceAmounts): Idea {
   const now = `cpu ${formatAmount('cpu', cpu)}, memory ${formatAmount('memory', memory)}`;
   return {
     kind: 'nodeLends',
-    text: `if node ${node.metadata.name} lent more of what production reserves (now ${now})`,
+    text: `if node ${node.metadata.name} reclaimed more unused resources from production tasks (now ${now})`,
     assumption: {
       lent: true,
       nodes: [{ ...node, status: { ...node.status, reclaimable: resourceList(reserved) } }],

@@ -1,4 +1,7 @@
-/** Ideas about the cell: what could happen to its nodes, and to the tasks that run on them. */
+/**
+ * Suggests cluster changes that could help a pending task: uncordoning, repairing or adding a node, and
+ * waiting for a job or reservation to finish.
+ */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
@@ -36,7 +39,7 @@ function ready(node: Node): Idea {
   };
 }
 
-/** Ready, uncordoned, without taints that say otherwise. */
+/** Returns a healthy copy of the node: Ready, uncordoned and without node condition taints. */
 function well({ spec, status, ...node }: Node): Node {
   return {
     ...node,
@@ -52,19 +55,22 @@ function well({ spec, status, ...node }: Node): Node {
 function added(node: Node): Idea {
   return {
     kind: 'nodeAdded',
-    text: `if one more node like ${node.metadata.name} came`,
+    text: `if one more node like ${node.metadata.name} were added`,
     assumption: { nodes: [oneMoreLike(node)] },
   };
 }
 
-/** A well node of that shape; `number` tells several from each other. */
+/**
+ * Returns a new, healthy node with the same capacity and labels. `number` makes its name unique among several
+ * copies.
+ */
 export function oneMoreLike(node: Node, number = 1): Node {
   const name = `${node.metadata.name}-more${number === 1 ? '' : `-${number}`}`;
   const labels = { ...node.metadata.labels, [hostnameLabel]: name };
   return { ...well(node), metadata: { name, labels } };
 }
 
-/** The first by name of all nodes that are alike but for their name. */
+/** Returns one node, the first by name, for each distinct combination of capacity, labels and taints. */
 function oneOfEachShape(nodes: readonly Node[]): Node[] {
   const shapes = new Map<string, Node>();
   for (const node of [...nodes].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1))) {
@@ -75,7 +81,9 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
   return [...shapes.values()];
 }
 
-/** Every job that has tasks here, those with the fewest first: what is least to wait for. */
+/**
+ * Suggests waiting for each other job with running tasks, starting with the job that has the fewest tasks.
+ */
 function jobEndings({ tasks }: ForkedCell, { metadata, spec }: Task): Idea[] {
   const jobs = new Map<string, Task[]>();
   for (const task of tasks) {
@@ -90,7 +98,7 @@ function jobEndings({ tasks }: ForkedCell, { metadata, spec }: Task): Idea[] {
     .sort(([left, few], [right, many]) => few.length - many.length || (left < right ? -1 : 1))
     .map(([job, ended]) => ({
       kind: 'jobEnds',
-      text: `when job ${job} ends (${ended.length} ${ended.length === 1 ? 'task' : 'tasks'})`,
+      text: `when job ${job} finishes (${ended.length} ${ended.length === 1 ? 'task' : 'tasks'})`,
       assumption: { ended },
     }));
 }

@@ -1,6 +1,6 @@
 /**
- * When a waiting task will start: by what its scheduler does for those who wait long. Others are moved for it, or room is kept
- * where tasks end soonest. Pure.
+ * Estimates when a pending task will start, from how the scheduler treats long-pending tasks: it moves other
+ * tasks away, or holds capacity on the node whose tasks finish first. Has no side effects.
  */
 import { isFinished, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -14,29 +14,38 @@ import { fewNames } from './few-names.ts';
 import type { ForkedCell } from './forked-cell.ts';
 
 export interface Outlook {
-  /** In milliseconds from now; the latest holds if all goes on as it is. */
+  /**
+   * The earliest start, in milliseconds from now. `toMs` is the latest start, assuming that nothing else
+   * changes.
+   */
   fromMs: number;
   toMs: number;
   node: string;
-  /** "job/a ends": follows "when". */
+  /** What the task is waiting for, phrased to follow "when", such as "job/a finishes". */
   event: string;
 }
 
 export interface OutlookTimes {
   nowMs: number;
-  /** From when on a task that waits may have others moved for it. */
+  /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
-  /** The longest deadline of tasks that may be placed before room is kept (longestToComeMs); absent: none come. */
+  /**
+   * The longest deadline of any task that could be placed before capacity is held (see longestToComeMs).
+   * Unset if no such task is expected.
+   */
   toComeLastsMs?: number | undefined;
 }
 
-/** With those who leave the node for it. */
+/** A start estimate for one task, with the tasks that must leave its node. */
 interface Prospect extends Omit<Outlook, 'event'> {
   leaving: readonly PlacedTask[];
   how: 'move' | 'end';
 }
 
-/** Of the others that wait, and of those that batch jobs have yet to make. Undefined: none of them has a deadline. */
+/**
+ * Returns the longest deadline among other pending tasks and the tasks that batch jobs have yet to create, or
+ * undefined if none has a deadline.
+ */
 export function longestToComeMs(
   asked: Task,
   { waiting, jobs }: { waiting: readonly Task[]; jobs: readonly Job[] },
@@ -60,13 +69,13 @@ function makesMore(job: Job): boolean {
   return job.spec.type === 'Batch' && !isFinished(job) && succeeded + replicas < wantedTasks(job);
 }
 
-/** Undefined: nothing is known that would end its waiting. */
+/** Estimates when the task will start. Returns undefined if no known event would free capacity for it. */
 export function outlookOf(cell: ForkedCell, task: Task, times: OutlookTimes): Outlook | undefined {
   const prospect = prospectOf(cell, schedulingTask(task), times);
   return prospect && toldOf([prospect]);
 }
 
-/** When all of them have come true. */
+/** Combines the estimates for several tasks into the time at which all of them can start. */
 function toldOf(prospects: readonly Prospect[]): Outlook {
   const who = (how: Prospect['how']): readonly PlacedTask[] =>
     prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
@@ -75,8 +84,8 @@ function toldOf(prospects: readonly Prospect[]): Outlook {
   );
   const moving = who('move').map(({ key }) => `task/${nameOf(key)}`);
   const events = [
-    ...clauseOf(ending, { one: 'ends', many: 'end' }),
-    ...clauseOf(moving, { one: 'has moved elsewhere', many: 'have moved elsewhere' }),
+    ...clauseOf(ending, { one: 'finishes', many: 'finish' }),
+    ...clauseOf(moving, { one: 'has moved to another node', many: 'have moved to other nodes' }),
   ];
   return {
     fromMs: Math.max(...prospects.map(({ fromMs }) => fromMs)),
@@ -90,7 +99,10 @@ function clauseOf(names: readonly string[], { one, many }: { one: string; many: 
   return names.length === 0 ? [] : [`${fewNames(names)} ${new Set(names).size === 1 ? one : many}`];
 }
 
-/** Of a gang, which starts when as many members as it needs have room at once. `members` wait. */
+/**
+ * Estimates when a gang will start, which is when enough members fit at the same time. `members` are its
+ * pending tasks.
+ */
 export function gangOutlookOf(
   cell: ForkedCell,
   members: readonly Task[],
@@ -110,13 +122,18 @@ export function gangOutlookOf(
 
 const maxDomains = 16;
 
-/** Those that run or have succeeded count as there. */
+/**
+ * Returns the number of additional members that the gang needs, after counting running and succeeded members.
+ */
 function neededOf({ tasks, finished }: ForkedCell, asked: SchedulingTask | undefined): number {
   const there = [...tasks, ...finished.filter(({ status }) => status.phase === 'Succeeded')];
   return (asked?.gang?.minMember ?? 0) - there.filter((task) => jobOf(task) === asked?.job).length;
 }
 
-/** Each member counts for the next, as the scheduler keeps room for them. */
+/**
+ * Estimates the gang's start within one domain. Each member sees the earlier members' placements, as when the
+ * scheduler holds capacity.
+ */
 function togetherIn(
   cell: ForkedCell,
   {
@@ -163,7 +180,7 @@ function byMoves(
     0,
     ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
   );
-  // It has its turn once in that time.
+  // The scheduler retries a long-pending task once every `movesAfterMs`, so allow for one more interval.
   const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
   return { fromMs, toMs, node: room.node, how: 'move', leaving };
 }
@@ -177,7 +194,10 @@ function byEnds(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Pr
   return { fromMs: Math.min(fromMs, toMs), toMs, node: cell.snapshot.names[slot] ?? '', how: 'end', leaving };
 }
 
-/** Room is kept at its first turn after it has waited long. Until then others take what becomes free, and have their time. */
+/**
+ * Returns how long other tasks can delay this task. Capacity is only held from its first retry after a long
+ * wait, and tasks placed before that may run until their deadlines.
+ */
 function overtakenForMs(
   { created }: SchedulingTask,
   { nowMs, movesAfterMs, toComeLastsMs }: OutlookTimes,
@@ -190,7 +210,10 @@ function nameOf(key: string): string {
   return key.slice(key.indexOf('/') + 1);
 }
 
-/** By the shortest run of its job so far: how long it will go on at least; 0 when none has ended. */
+/**
+ * Estimates the task's minimum remaining runtime from the shortest successful run in its job. Returns 0 if no
+ * task of the job has succeeded.
+ */
 function shortestLeft({ finished }: ForkedCell, { job, startedMs }: PlacedTask, nowMs: number): number {
   const runs = finished
     .filter((task) => job !== undefined && task.status.phase === 'Succeeded' && jobOf(task) === job)
@@ -206,7 +229,7 @@ function jobOf(task: Task): string | undefined {
     : keyOf({ metadata: { namespace: namespace ?? '', name: task.spec.job } });
 }
 
-/** "in 10 to 60 minutes, when job/a ends". */
+/** Formats a start estimate, such as "in 10 to 60 minutes, when job/a finishes, on n1". */
 export function outlookText({ fromMs, toMs, event, node }: Outlook): string {
   const [from, to] = [Math.floor(fromMs / 60_000), Math.max(1, Math.ceil(toMs / 60_000))];
   const minutes = `${to} ${to === 1 ? 'minute' : 'minutes'}`;

@@ -1,6 +1,7 @@
 /**
- * Where tasks would go if they were made now: decided by the production decider and its queue on a copy of the
- * cell, gangs together, with preemption; whoever is displaced ends at once. Pure.
+ * Predicts where tasks would be placed if they were created now. It runs the real scheduler, including gang
+ * scheduling and preemption, on a copy of the cluster in which victims terminate immediately. Has no side
+ * effects.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
@@ -10,13 +11,13 @@ import type { Explanation } from '../core/explain.ts';
 import { Profile } from '../core/profile.ts';
 import { SchedulerCore } from '../scheduler-core.ts';
 
-/** What the decisions are made on. */
+/** The cluster objects and scheduler settings on which a plan is simulated. */
 export interface CellCopy extends CellObjects {
-  /** Those that are not bound, or are over, hold nothing and do not matter. */
+  /** The existing tasks. Unbound and terminated tasks use no capacity and are ignored. */
   tasks: readonly Task[];
-  /** As the scheduler has it that is asked about; absent: the default one. */
+  /** The profile of the scheduler to simulate. If unset, the default profile is used. */
   profile?: Profile;
-  /** False: no task displaces others. */
+  /** Whether tasks may preempt lower-priority tasks. Defaults to true. */
   preempts?: boolean;
 }
 
@@ -25,25 +26,29 @@ export type PlannedTask = { task: Task } & (
   | { node: undefined; explanation: Explanation }
 );
 
-/** Long enough for every backoff to be over. */
+/** The simulated time between rounds, which is long enough for every backoff to expire. */
 const roundMs = 20_000;
 
-/** `tasks` have uids, each its own. Gives the placed ones in the order they were decided, then the others. */
+/**
+ * Simulates scheduling the tasks, each of which must have a unique UID. Returns the placed tasks in decision
+ * order, followed by the unplaced tasks.
+ */
 export function planTasks(cell: CellCopy, tasks: readonly Task[]): PlannedTask[] {
   const rehearsal = new Rehearsal(cell, tasks);
-  // Every round places a task or displaces one, leaves some for the next, or is the last.
+  // The loop is bounded: every round but the last places a task, preempts a task or defers some tasks to the
+  // next round.
   for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cell.tasks.length); round++);
   return rehearsal.outcome();
 }
 
 class Rehearsal {
   readonly #tasks: ReadonlyMap<string, Task>;
-  /** All that could be displaced, by uid. */
+  /** All placed tasks, which are the possible preemption victims, by UID. */
   readonly #placed = new Map<string, Task>();
   readonly #core: SchedulerCore;
   readonly #nodes = new Map<string, string>();
   readonly #explanations = new Map<string, Explanation>();
-  /** Keys of the displaced, by uid of the preemptor. */
+  /** The `namespace/name` of each preemptor's victims, by the preemptor's UID. */
   readonly #displaced = new Map<string, string[]>();
   #nowMs = 0;
 
@@ -63,7 +68,7 @@ class Rehearsal {
     this.#core.set(task);
   }
 
-  /** False when nothing more comes of it. */
+  /** Runs one scheduling round. Returns false if further rounds would change nothing. */
   playRound(): boolean {
     this.#nowMs += roundMs;
     const { placed, refused, displacements } = this.#core.decide(this.#tasks.size);
@@ -107,11 +112,11 @@ class Rehearsal {
 
 const undecided: Explanation = {
   reason: 'Unschedulable',
-  message: 'it came to no decision',
+  message: 'the simulation ended before the task was scheduled',
   total: 0,
   rejected: [],
 };
 
 function displacedBy(key: string): Explanation {
-  return { ...undecided, message: `it would be displaced by ${key}` };
+  return { ...undecided, message: `the task would be preempted by ${key}` };
 }

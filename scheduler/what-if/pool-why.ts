@@ -1,4 +1,7 @@
-/** What the pools of machines can do for a task that fits nowhere: one is on its way, one could be fetched, or none would help. */
+/**
+ * Explains what the cluster autoscaler can do for an unschedulable task: a machine is being provisioned,
+ * could be provisioned, or would not help.
+ */
 
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
@@ -8,7 +11,7 @@ import { outageOf } from '../cluster-autoscaler/pool.ts';
 import { fewNames } from './few-names.ts';
 import { ForkedCell } from './forked-cell.ts';
 
-/** In a sentence; undefined where there are no pools. */
+/** Returns a one-sentence autoscaling status for the task, or undefined if the cluster has no node pools. */
 export function whyNoMachine(
   cell: ForkedCell,
   task: Task,
@@ -17,15 +20,16 @@ export function whyNoMachine(
   const all = pools.filter(({ metadata }) => !metadata.deletionTimestamp);
   if (all.length === 0) return undefined;
   if (task.spec.priority !== undefined && !isWorthMachines(task.spec.priority))
-    return 'best-effort tasks run on what is left over: no machine is fetched for them';
+    return 'best-effort tasks use only spare capacity and do not trigger a node pool scale-up';
   const helpful = all.filter((pool) => wouldHelp(cell, task, pool));
-  if (helpful.length === 0) return `no pool has a machine for it: ${lacksOf(task, all)}`;
+  if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(task, all)}`;
   const coming = helpful.find(({ status }) => status.arriving > 0);
-  if (coming) return `a machine of pool ${coming.metadata.name} is on its way${sinceOf(coming, nowMs)}`;
+  if (coming)
+    return `waiting for a new machine from node pool "${coming.metadata.name}"${sinceOf(coming, nowMs)}`;
   return statesOf(helpful, nowMs);
 }
 
-/** Pools that lack the same are named together. */
+/** Lists why the task does not fit each pool's machines, grouping pools that have the same reason. */
 function lacksOf(task: Task, pools: readonly NodePool[]): string {
   const byLack = new Map<string, string[]>();
   for (const pool of pools) {
@@ -37,7 +41,7 @@ function lacksOf(task: Task, pools: readonly NodePool[]): string {
 
 const statesAtMost = 3;
 
-/** Those that can fetch a machine come first, the cheapest of them before others. */
+/** Describes the pools that could run the task. Pools that can scale up come first, cheapest first. */
 function statesOf(pools: readonly NodePool[], nowMs: number): string {
   const rank = (pool: NodePool): number => Number(outageOf(pool, nowMs) !== undefined || isFull(pool));
   const states = pools
@@ -47,7 +51,7 @@ function statesOf(pools: readonly NodePool[], nowMs: number): string {
   const more = pools.length - states.length;
   return [
     ...states,
-    ...(more > 0 ? [`${more} more ${more === 1 ? 'pool has' : 'pools have'} such machines`] : []),
+    ...(more > 0 ? [`${more} more node ${more === 1 ? 'pool' : 'pools'} could run this task`] : []),
   ].join('; ');
 }
 
@@ -63,10 +67,10 @@ function wouldHelp(cell: ForkedCell, task: Task, pool: NodePool): boolean {
   return cell.decide(task, [{ nodes: [sampleOf(pool)] }]).node !== undefined;
 }
 
-/** What keeps it off an empty machine of that pool. */
+/** Returns the reason why the task cannot run on a new, empty machine of the pool. */
 function lackOf(task: Task, pool: NodePool): string {
   const decision = new ForkedCell([sampleOf(pool)], []).decide(task);
-  if (decision.node !== undefined) return 'where the tasks around it must not be';
+  if (decision.node !== undefined) return 'ruled out by affinity or spread constraints with other tasks';
   return decision.explanation.rejected.map(({ reason }) => reason).join(', ');
 }
 
@@ -77,15 +81,15 @@ function sinceOf({ status: { machines = [] } }: NodePool, nowMs: number): string
     .sort();
   const [first] = times;
   if (first === undefined) return '';
-  return `, since ${first} (${Math.max(0, Math.round((nowMs - Date.parse(first)) / 1000))} s ago)`;
+  return `, requested at ${first} (${Math.max(0, Math.round((nowMs - Date.parse(first)) / 1000))} s ago)`;
 }
 
 function stateOf(pool: NodePool, nowMs: number): string {
   const { metadata, spec, status } = pool;
   const outage = outageOf(pool, nowMs);
   if (outage !== undefined)
-    return `pool ${metadata.name} has machines for it that cannot be fetched: ${outage}; it is tried again at ${status.retryTime}`;
+    return `node pool "${metadata.name}" could run this task, but provisioning failed: ${outage}; retrying at ${status.retryTime}`;
   if (isFull(pool))
-    return `pool ${metadata.name} has machines for it, and has all ${spec.max} that it may have`;
-  return `pool ${metadata.name} can fetch a machine for it, and will within seconds`;
+    return `node pool "${metadata.name}" could run this task, but is at its maximum size (${spec.max}); raise spec.max`;
+  return `node pool "${metadata.name}" can run this task and will start provisioning a machine within seconds`;
 }

@@ -1,4 +1,7 @@
-/** Ideas about room that reservations keep: the task could use it, or it could be given up; and why its own does not help. */
+/**
+ * Suggests that a pending task use another reservation's capacity or wait for its release, and explains why
+ * the task's own reservation does not help.
+ */
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   hasRoomFor,
@@ -23,11 +26,14 @@ export function reservationIdeas({ tasks }: ForkedCell, task: Task): Idea[] {
   }
   return [...reservations].flatMap(([key, units]) => [
     ...usesOf(key, task),
-    { kind: 'reservationEnds', text: `when reservation ${key} ends`, assumption: { ended: units } },
+    { kind: 'reservationEnds', text: `when reservation ${key} is released`, assumption: { ended: units } },
   ]);
 }
 
-/** Only tasks of its namespace may, and no unit of another. */
+/**
+ * Suggests labeling the task to use the reservation. This requires the same namespace, and the task must not
+ * itself be a reservation unit.
+ */
 function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   const [namespace, name = ''] = reservation.split('/');
   if (namespace !== metadata.namespace || spec.reservation !== undefined) return [];
@@ -39,23 +45,27 @@ function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   return [{ kind: 'reservationUsed', text, assumption: { task: labelled } }];
 }
 
-/** In a sentence; undefined: the task names no reservation, or a unit has room for it. */
+/**
+ * Explains why the task does not fit in its reservation. Returns undefined if it names no reservation or fits
+ * in one of its units.
+ */
 export function whyNoUnit({ tasks }: ForkedCell, task: Task): string | undefined {
   const reservation = reservationFor(task);
   if (reservation === undefined) return undefined;
   const own = tasks.filter((one) => (reservationOf(one) ?? reservationFor(one)) === reservation);
   const units = [...unitRooms(own).values()];
   const [first] = units;
-  if (!first) return `its label names reservation ${reservation}, which keeps no room or does not exist`;
+  if (!first)
+    return `the task's label refers to reservation ${reservation}, which does not exist or holds no capacity`;
   const requests = taskRequests(task.spec);
   if (units.some((unit) => hasRoomFor(unit, requests))) return undefined;
   const beyond = Object.entries(requests)
     .filter(([name, amount]) => name !== 'pods' && amount > (first.size[name] ?? 0))
     .map(
       ([name, amount]) =>
-        `${name} ${formatAmount(name, amount)} of ${formatAmount(name, first.size[name] ?? 0)}`,
+        `${name} ${formatAmount(name, amount)} requested, ${formatAmount(name, first.size[name] ?? 0)} per unit`,
     );
   return beyond.length > 0
-    ? `it asks for more than a unit of reservation ${reservation} keeps: ${beyond.join(', ')}`
-    : `no unit of reservation ${reservation} has enough left for it`;
+    ? `the task requests more than one unit of reservation ${reservation} provides: ${beyond.join('; ')}`
+    : `no unit of reservation ${reservation} has enough free capacity for the task`;
 }

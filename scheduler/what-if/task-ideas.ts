@@ -1,4 +1,4 @@
-/** Ideas about the asked task: which of its own demands could be dropped or lowered. */
+/** Suggests changes to a pending task's own spec: constraints to remove and requests to lower. */
 
 import type { Task } from '../../api/kinds/resources.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
@@ -9,7 +9,7 @@ import type { Assumption, ForkedCell } from './forked-cell.ts';
 
 type Spec = Task['spec'];
 
-/** What the plugins could do without, each by itself. */
+/** Returns one suggestion for each constraint that a plugin proposes to remove. */
 export function demandIdeas(cell: ForkedCell, task: Task): Idea[] {
   return cell
     .relaxationsOf(task)
@@ -17,8 +17,8 @@ export function demandIdeas(cell: ForkedCell, task: Task): Idea[] {
 }
 
 /**
- * The most the task may ask for and still be placed, under what else is assumed: of one resource if that is
- * enough, else of all that are short on the node that comes closest.
+ * Suggests the largest requests with which the task would fit, under the `others` assumptions. Lowers a
+ * single resource if that is enough, and otherwise every resource that the closest node lacks.
  */
 export function requestIdeas(cell: ForkedCell, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);
@@ -36,7 +36,10 @@ export function requestIdeas(cell: ForkedCell, task: Task, others: readonly Assu
   return lower.every(([, amount]) => amount > 0) ? [requestIdea(lower)] : [];
 }
 
-/** Fits a lower amount, it fits any below it: a search by halves among what nodes have free. */
+/**
+ * Binary-searches the nodes' free amounts for the largest request that fits. If an amount fits, so does every
+ * smaller amount.
+ */
 function largestRequest(
   cell: ForkedCell,
   task: Task,
@@ -57,7 +60,10 @@ function largestRequest(
   return low === 0 ? undefined : requestIdea([[resource, candidates[low - 1]!]]);
 }
 
-/** What nodes have free of it; of GPUs also what each has free, as a part is never spread over several. */
+/**
+ * Returns each node's free amount of the resource. For GPUs it adds each device's free amount, because a
+ * fractional request cannot span devices.
+ */
 function freeAmounts({ snapshot }: ForkedCell, resource: string): number[] {
   const free = [...(snapshot.resource(resource)?.free ?? [])].slice(0, snapshot.size);
   if (resource !== gpuMilli) return free;
@@ -65,7 +71,7 @@ function freeAmounts({ snapshot }: ForkedCell, resource: string): number[] {
   return free;
 }
 
-/** Bytes to whole mebibytes, so that a person can write them down. */
+/** Rounds byte amounts down to whole mebibytes, so that the suggested value is easy to type. */
 function roundedDown(resource: string, amount: number): number {
   const unit = resource === 'memory' || resource.endsWith('storage') ? 1024 ** 2 : 1;
   return Math.floor(amount / unit) * unit;
@@ -75,14 +81,14 @@ function requestIdea(lower: readonly (readonly [string, number])[]): Idea {
   const limits = lower.map(([resource, amount]) => `${resource} <= ${formatAmount(resource, amount)}`);
   return {
     kind: 'request',
-    text: `if it asked for ${limits.join(' and ')}`,
+    text: `if it requested ${limits.join(' and ')}`,
     assumption: withSpec((spec) => ({
       containers: withRequests(spec, { ...taskRequests(spec), ...Object.fromEntries(lower) }),
     })),
   };
 }
 
-/** The first container asks for everything: what counts is the sum. */
+/** Puts all requests on the first container, since only the total matters for scheduling. */
 function withRequests(
   { containers }: Spec,
   { pods: _implied, ...amounts }: ResourceAmounts,

@@ -1,6 +1,7 @@
 /**
- * Why is a task pending, and what would change that? The production core decides on a fork of the cell; what
- * it refuses is explained, and every idea of what would help is tried before it is told. Pure.
+ * Explains why a task is pending and which changes would make it schedulable. It runs the real scheduling
+ * algorithm on a copy of the cluster, and verifies every suggestion by simulation before reporting it. Has no
+ * side effects.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Explanation } from '../core/explain.ts';
@@ -11,12 +12,15 @@ import { nodeIdeas } from './node-ideas.ts';
 import { demandIdeas, requestIdeas } from './task-ideas.ts';
 
 export type Why =
-  /** It would be placed there now: its scheduler has not come to it, or is not running. */
+  /** The task fits on this node now, so its scheduler has not processed it yet or is not running. */
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
-/** Of one kind, the first so many that work are enough. */
+/** The maximum number of working suggestions to report for each kind of change. */
 const maxPerKind = 3;
-/** Ideas tried of one kind; beyond these a large cell would take too long. */
+/**
+ * The maximum number of suggestions to simulate for each kind of change. More would take too long in a large
+ * cluster.
+ */
 const maxTries = 200;
 
 export function whyPending(cell: ForkedCell, task: Task): Why {
@@ -32,7 +36,7 @@ export function whyPending(cell: ForkedCell, task: Task): Why {
   return { fits: false, explanation, counterfactuals };
 }
 
-/** Two ideas at a time, and one with a lower request. */
+/** Yields combinations of two changes: first each change with a lower request, then each pair of changes. */
 function* pairs(cell: ForkedCell, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);
   for (const idea of few) {
@@ -43,7 +47,10 @@ function* pairs(cell: ForkedCell, task: Task, ideas: readonly Idea[]): Iterable<
   }
 }
 
-/** Two assumptions about nodes could be about the same one, and the later would undo the earlier. */
+/**
+ * Reports whether two changes can be combined. Two node changes cannot, because the second might overwrite
+ * the first on the same node.
+ */
 function areIndependent(first: Idea, second: Idea): boolean {
   return !(first.assumption.nodes && second.assumption.nodes);
 }
@@ -64,7 +71,7 @@ function working(cell: ForkedCell, task: Task, candidates: Iterable<readonly Ide
   return found;
 }
 
-/** "if A, and if B". */
+/** Joins the conditions of several changes, as in "if A, and if B". */
 function joined(ideas: readonly Idea[]): string {
   return ideas.map(({ text }) => text).join(', and ');
 }

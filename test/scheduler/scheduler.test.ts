@@ -377,7 +377,7 @@ describe('preemption', () => {
     const pending = await cluster.until(async () => (await getTask('web-0')).status.pending);
     expect(pending).toMatchObject({
       reason: 'BindFailed',
-      message: 'it was to go to n1: etcd refuses 300 operations',
+      message: 'failed to bind to node n1: etcd refuses 300 operations',
     });
     isBroken = false;
     expect(await cluster.until(() => nodeNameOf('web-0'))).toBe('n1');

@@ -1,15 +1,23 @@
-/** What whole machines cost at least that together have room for so much: a small integer program. */
+/**
+ * Computes the minimum cost of whole machines whose combined capacity covers given resource amounts, by
+ * solving a small integer program.
+ */
 import { type Constraint, solve } from 'yalps';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 
-/** Branches of one search. Among many machines it takes more, and there parts of one make no difference. */
+/**
+ * The maximum number of branch-and-bound iterations. Only large problems exceed it, and for those the
+ * fractional solution is close enough.
+ */
 const maxIterations = 2000;
-/** Sums of amounts are not exact. */
+/** The tolerance for floating-point error in sums of resource amounts. */
 const slack = 1e-6;
 const answersKept = 200;
 
-/** It holds for all from what was needed up to what its machines have. */
+/**
+ * A cached solution. It is optimal for any demand between `needed` and the capacity of its machines (`room`).
+ */
 interface Answer {
   needed: ResourceAmounts;
   room: ResourceAmounts;
@@ -18,7 +26,10 @@ interface Answer {
 
 export class CheapestRoom {
   readonly #kinds: readonly MachineKind[];
-  /** By resource: any machines together have a multiple of this. */
+  /**
+   * The greatest common divisor of the machine sizes for each resource. Any combined capacity is a multiple
+   * of it.
+   */
   readonly #steps = new Map<string, number>();
   readonly #answers: Answer[] = [];
 
@@ -29,7 +40,10 @@ export class CheapestRoom {
         this.#steps.set(resource, commonDivisor(this.#steps.get(resource) ?? 0, amount));
   }
 
-  /** Never too much. If all machines together have too little: what they all cost. */
+  /**
+   * Returns the minimum cost, never overestimating it. If all machines together are too small, returns their
+   * total cost.
+   */
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);
     const known = this.#answers.findLast((one) => isWithin(one.needed, needed) && isWithin(needed, one.room));
@@ -47,7 +61,10 @@ export class CheapestRoom {
     return whole.result;
   }
 
-  /** Takes the same machines, and spares the search many branches. What no machine has is left out. */
+  /**
+   * Rounds the demand up to multiples of `#steps`, which needs the same machines but speeds up the search.
+   * Drops resources that no machine has.
+   */
   #inSteps(amounts: ResourceAmounts): ResourceAmounts {
     const needed: ResourceAmounts = {};
     for (const [resource, amount] of Object.entries(amounts)) {
@@ -62,7 +79,7 @@ function commonDivisor(one: number, other: number): number {
   return other === 0 ? one : commonDivisor(other, one % other);
 }
 
-/** A variable for each kind, by its number: how many of it. */
+/** Builds the integer program, with one variable per machine type for the number of such machines. */
 function modelOf(kinds: readonly MachineKind[], needed: ResourceAmounts) {
   const constraints: Record<string, Constraint> = {};
   const columns = kinds.map(({ cost, atMost }, kind): Record<string, number> => {
@@ -70,7 +87,8 @@ function modelOf(kinds: readonly MachineKind[], needed: ResourceAmounts) {
     return { cost, [`kind ${kind}`]: 1 };
   });
   for (const [resource, amount] of Object.entries(needed)) {
-    // In shares of the largest machine: beside bytes, a solver takes cores for nothing.
+    // Scale to fractions of the largest machine. Otherwise the solver would treat CPU counts as zero next to
+    // byte counts.
     const most = Math.max(...kinds.map(({ room }) => room[resource] ?? 0));
     constraints[`room ${resource}`] = { min: amount / most - slack };
     for (const [kind, { room }] of kinds.entries())

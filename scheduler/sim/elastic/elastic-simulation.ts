@@ -1,10 +1,10 @@
 /**
- * A trace on machines that come and go: the production scheduler places the tasks, a policy says how many machines
- * each pool is to have; they arrive after a while, sometimes never, and sometimes die.
+ * Simulates a trace on an autoscaled cluster. The real scheduler places the tasks, and a scaling policy sets
+ * each node pool's size. Machines join after a delay, and may fail to join or crash later.
  *
- *   tasks ──▶ scheduler ──refused──▶ policy ──wanted, leaving──▶ machines ──▶ scheduler
+ *   tasks ──▶ scheduler ──unschedulable──▶ policy ──wanted, leaving──▶ machines ──▶ scheduler
  *
- * Pure: the same trace, policy and seed give the same result.
+ * Deterministic: the same trace, policy and seed give the same result.
  */
 
 import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
@@ -23,9 +23,9 @@ import type { SimTask } from '../trace.ts';
 import { type Fate, Work } from '../work.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
-/** As its owner describes it. */
+/** The configuration of a simulated node pool. */
 export interface SimPool extends Omit<Pool, 'wanted' | 'leaving' | 'nodes' | 'machine'> {
-  /** One of its machines, but for the name. */
+  /** The template node for the pool's machines. Its name is a placeholder. */
   node: Node;
 }
 
@@ -33,46 +33,49 @@ export interface ElasticOptions {
   pools: readonly SimPool[];
   policy: (fork: CellFork, profile: Profile) => ScalingPolicy;
   profile: Profile;
-  /** Whether the scheduler takes them for nodes that stay, as those of other clusters do. */
+  /**
+   * Whether to omit the node pool label, so that the scheduler treats the machines as permanent nodes, as
+   * schedulers of other clusters do.
+   */
   areUnmarked?: boolean;
-  /** Where the trace ends: nothing counts after it. */
+  /** The trace time at which the simulation stops. Nothing after it is measured. */
   untilSeconds: number;
-  /** How long a machine takes to join in the mean; each a quarter more or less at most. */
+  /** The mean time for a machine to join. Each machine varies by up to 25%. */
   arrivalSeconds: number;
-  /** Share of machines that never join; default none. */
+  /** The fraction of machines that never join. Defaults to 0. */
   lostArrivals?: number;
-  /** How long a machine lives in the mean until it dies; absent: for ever. */
+  /** The mean time until a machine fails. If unset, machines never fail. */
   lifeSeconds?: number;
   seed: number;
 }
 
 export interface ElasticResult {
   fates: Fate[];
-  /** Times their cost; from joining to being returned. */
+  /** The total time from joining to deprovisioning of all machines, weighted by their cost. */
   machineSeconds: number;
   fetched: number;
   mostMachines: number;
-  /** How often a task had to leave its machine so that it could go. */
+  /** The evictions caused by scale-down. */
   moves: Move[];
-  /** How often one had to as its machine died. */
+  /** The task interruptions caused by machine failures. */
   deaths: Move[];
 }
 
 export interface Move {
   fate: Fate;
-  /** What it had run for; a service loses nothing by it. */
+  /** How long the task had been running. This work is lost for a batch task, but not for a service. */
   seconds: number;
 }
 
-/** As often as the scheduler looks at its pools; while nothing happens, less and less. */
+/** The interval between policy runs, as in the real autoscaler. It grows while nothing happens. */
 const lookSeconds = 10;
 const longestPauseSeconds = 300;
 
 interface ElasticPool extends Pool {
   node: Node;
-  /** When those were asked for that are on their way. */
+  /** The machines being provisioned, each with the time at which it was requested. */
   coming: Set<{ since: number }>;
-  /** As in the status of a NodePool. */
+  /** The observed provisioning time, as in a NodePool's status. */
   arrivalSeconds?: number;
 }
 
@@ -106,7 +109,10 @@ class ElasticSimulation {
   #machineSeconds = 0;
   #fetched = 0;
   #most = 0;
-  /** Something has happened since the policy looked; and if not, how long until it looks again. */
+  /**
+   * Whether anything has changed since the policy last ran. If not, the policy next runs after
+   * `#quietSeconds`.
+   */
   #isNews = true;
   #quietSeconds = lookSeconds;
 
@@ -195,7 +201,7 @@ class ElasticSimulation {
     }
   }
 
-  /** As the controller of pools counts. */
+  /** Returns the number of machines to provision, using the same calculation as the node pool controller. */
   #lackingOf(pool: ElasticPool): number {
     const { coming, wanted, max, nodes, arrivalSeconds } = pool;
     const awaitedSeconds = [...coming].map(({ since }) => this.#work.seconds - since);
@@ -247,7 +253,7 @@ class ElasticSimulation {
     this.#fork.set(node);
   }
 
-  /** Nothing goes there any more, and whoever is there leaves. */
+  /** Cordons the machine and evicts its tasks. */
   #empty(name: string): void {
     const machine = this.#machines.get(name);
     if (!machine) return;

@@ -1,7 +1,7 @@
 /**
- * The machine time that no policy can do without, even if it knew what comes: at each moment the tasks of the trace
- * take the cheapest whole machines that together have what they ask for, as if tasks could be cut to fit and moved for
- * nothing, and machines were there when a task comes and gone when it ends.
+ * Computes a lower bound on machine time for any autoscaling policy, even one that knows the future. At every
+ * instant it charges for the cheapest whole machines that cover the total requests, as if tasks could be
+ * split and moved for free and machines were provisioned and removed instantly.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
@@ -11,7 +11,7 @@ import type { SimTask } from '../trace.ts';
 import { CheapestRoom } from './cheapest-room.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
-/** Seconds of machines, times their cost. */
+/** Returns the lower bound in machine-seconds, weighted by machine cost. */
 export function leastMachineSeconds(
   trace: readonly SimTask[],
   pools: readonly SimPool[],
@@ -44,12 +44,12 @@ export function leastMachineSeconds(
   return sum;
 }
 
-/** What those that run now cost at least. */
+/** Tracks the minimum cost of machines for the currently running tasks. */
 class RunningCosts {
   readonly #kinds: readonly MachineKind[];
   readonly #room: CheapestRoom;
   readonly #used: ResourceAmounts = {};
-  /** How many run whose cheapest machine costs so much. */
+  /** The number of running tasks, keyed by the cost of the cheapest machine that fits the task. */
   readonly #singles = new Map<number, number>();
 
   constructor(kinds: readonly MachineKind[]) {
@@ -67,7 +67,7 @@ class RunningCosts {
     else this.#singles.delete(single);
   }
 
-  /** Never less than one machine that holds the largest. */
+  /** Returns the minimum cost, which is at least that of one machine that fits the largest task. */
   least(): number {
     const singles = [...this.#singles.keys()].filter(Number.isFinite);
     return Math.max(this.#room.costFor(this.#used), ...singles);

@@ -1,9 +1,10 @@
 /**
- * The machine time of somebody who knows when each task ends, and puts it where machines stay the least longer for it.
- * Tasks cannot be moved; machines are there when they are needed, and go with their last task.
+ * Computes the machine time of an idealized scheduler that knows when each task finishes, and places it where
+ * it extends a machine's lifetime the least. Tasks cannot move. Machines are provisioned instantly and
+ * removed when their last task finishes.
  *
- * It is no bound, as it may be done better. But it shows how much of what is above the bound (foresight.ts) comes from
- * work that has to stay where it is.
+ * This is not a lower bound, because a better schedule may exist. It shows how much of the gap to the lower
+ * bound (lower-bound.ts) is caused by tasks that cannot move.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
@@ -18,16 +19,18 @@ interface Run {
 
 interface Machine {
   since: number;
-  /** When its last task ends. */
+  /** The time at which the machine's last task finishes. */
   until: number;
   free: ResourceAmounts;
   runs: Run[];
 }
 
-/** Not infinite: ends are subtracted from each other. */
+/**
+ * The duration of a task that never finishes. It is finite because end times are subtracted from each other.
+ */
 const forEver = 1e12;
 
-/** Seconds of machines of one kind, times their cost. */
+/** Returns the machine-seconds for a single machine type, weighted by its cost. */
 export function knownEndsMachineSeconds(
   trace: readonly SimTask[],
   { node, cost }: Pick<SimPool, 'node' | 'cost'>,
@@ -64,7 +67,7 @@ export function knownEndsMachineSeconds(
   return sum * cost;
 }
 
-/** Of those that come together. */
+/** Sorts tasks by arrival, and tasks that arrive together by longest duration first. */
 function longestFirst(trace: readonly SimTask[]): SimTask[] {
   const lengthOf = ({ duration = Number.MAX_VALUE }: SimTask): number => duration;
   return [...trace].sort((one, other) => one.arrival - other.arrival || lengthOf(other) - lengthOf(one));
@@ -75,7 +78,9 @@ function endRuns({ runs, free }: Machine, at: number): void {
     if (runs[index]!.endsAt <= at) for (const run of runs.splice(index, 1)) addAmounts(free, run.requests);
 }
 
-/** Undefined: a machine of its own costs no more. */
+/**
+ * Returns the machine whose lifetime the task extends the least, or undefined if a new machine costs no more.
+ */
 function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machine[]): Machine | undefined {
   let best: Machine | undefined;
   let least = endsAt - at;

@@ -1,6 +1,7 @@
 /**
- * Made-up load for cells whose machines come and go, by seed: services that follow the time of day, batch work that
- * comes by itself and in bursts. The sizes are those of a mixed cluster: many small tasks, few large ones.
+ * Generates seeded synthetic workloads for autoscaling simulations: services with a daily cycle, and batch
+ * tasks that arrive individually or in bursts. Task sizes resemble a mixed cluster, with many small tasks and
+ * few large ones.
  */
 import { defaultScheduler } from '../../../api/kinds/names.ts';
 import { Task } from '../../../api/kinds/resources.ts';
@@ -10,7 +11,7 @@ import type { SimTask } from '../trace.ts';
 
 export interface LoadOptions {
   hours: number;
-  /** Cores in use in the mean, about. */
+  /** The approximate mean number of CPU cores in use. */
   cores: number;
   seed: number;
 }
@@ -29,7 +30,7 @@ export const loads: Readonly<Record<Load, (options: LoadOptions) => SimTask[]>> 
     ]),
 };
 
-/** Cores, GiB, and how many in a hundred tasks are so. */
+/** The task sizes, as CPU cores, GiB of memory and percentage of all tasks. */
 const sizes = [
   [0.5, 1, 30],
   [1, 4, 30],
@@ -42,12 +43,12 @@ const meanCores = sizes.reduce((sum, [cores, , share]) => sum + (cores * share) 
 const day = 86_400;
 const stepSeconds = 300;
 
-/** Between a third and all of the load at its peak, from noon on. */
+/** Returns the load factor for the time of day, from one third to 1. Time 0 is the peak at noon. */
 function ofDay(seconds: number): number {
   return 0.667 + 0.333 * Math.cos((2 * Math.PI * seconds) / day);
 }
 
-/** Each has replicas by the time of day; the last to come is the first to go. */
+/** Generates services whose replica counts follow the time of day. The newest replica is removed first. */
 function services({ hours, cores, seed }: LoadOptions): SimTask[] {
   const random = seededRandom(seed);
   const until = hours * 3600;
@@ -76,7 +77,10 @@ function services({ hours, cores, seed }: LoadOptions): SimTask[] {
   return tasks;
 }
 
-/** Comes at random, more by day than by night, and mostly runs for minutes. */
+/**
+ * Generates batch tasks that arrive at random, more often by day than by night, and mostly run for a few
+ * minutes.
+ */
 function batch({ hours, cores, seed }: LoadOptions): SimTask[] {
   const random = seededRandom(seed + 1);
   const tasks: SimTask[] = [];
@@ -89,7 +93,10 @@ function batch({ hours, cores, seed }: LoadOptions): SimTask[] {
   return tasks;
 }
 
-/** Every two hours or so a job with as much work at once as the cell does in ten minutes; its tasks take about as long. */
+/**
+ * Generates a job about every two hours whose tasks together request `cores` CPUs at once and have similar
+ * durations.
+ */
 function bursts({ hours, cores, seed }: LoadOptions): SimTask[] {
   const random = seededRandom(seed + 2);
   const tasks: SimTask[] = [];
@@ -110,7 +117,7 @@ const medianDuration = 300;
 const spread = 1;
 const meanDuration = medianDuration * Math.exp(spread ** 2 / 2);
 
-/** Log-normal. */
+/** Draws a task duration in seconds from a log-normal distribution. */
 function durationBy(random: Random): number {
   const normal = Math.sqrt(-2 * Math.log(1 - random.next())) * Math.cos(2 * Math.PI * random.next());
   return Math.max(10, medianDuration * Math.exp(spread * normal));

@@ -1,10 +1,13 @@
-/** Pools made of a list of nodes: as many machines of each kind as there are nodes like it. */
+/**
+ * Derives simulated node pools from a list of nodes: one pool per node type, whose maximum size is the number
+ * of such nodes.
+ */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
-/** As a NodePool has it that does not say otherwise. */
+/** The default settings of a NodePool. */
 export const usualPool = { min: 0, warm: 0, idleAfterMs: 600_000, arrivesWithinMs: 300_000 };
 
 export function poolsOf(nodes: readonly Node[]): SimPool[] {
@@ -25,7 +28,10 @@ export function poolsOf(nodes: readonly Node[]): SimPool[] {
   }));
 }
 
-/** A machine costs as much as it has of what the largest have: the mean over all resources that any of them has. */
+/**
+ * Estimates each machine's cost as the mean, over all resources, of its amount relative to the machine with
+ * the most.
+ */
 function costsOf(nodes: readonly Node[]): number[] {
   const amounts = nodes.map((node) => nodeFacts(node).allocatable);
   const most = new Map<string, number>();

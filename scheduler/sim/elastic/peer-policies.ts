@@ -1,10 +1,12 @@
 /**
- * The documented rules of other autoscalers, as policies on the same machines. They grow as Gantry does, which gives each
- * the best of what its documents promise, and shrink by their own rules and defaults:
+ * Models the documented rules of other autoscalers as simulation policies. All of them scale up with Gantry's
+ * algorithm, which is the best case of their documented behavior, and scale down by their own default rules:
  *
- *   Fenzo                machines idle beyond a number go, five minutes after the last change (AutoScaleRule)
- *   Cluster Autoscaler   less than half full, and unneeded for ten minutes; ten minutes after growing (its FAQ)
- *   Karpenter            whatever fits elsewhere, at once, a tenth of the nodes at a time (its page on disruption)
+ * - Fenzo removes idle machines above a threshold, five minutes after the last change (AutoScaleRule).
+ * - Cluster Autoscaler removes machines below 50% utilization that were unneeded for ten minutes, at least
+ *   ten minutes after a scale-up (its FAQ).
+ * - Karpenter immediately removes machines whose tasks fit elsewhere, up to 10% of the nodes at a time (its
+ *   disruption documentation).
  */
 import type { Task } from '../../../api/kinds/resources.ts';
 import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
@@ -21,7 +23,10 @@ interface Resting {
   tasks: readonly Task[];
 }
 
-/** Grows by Gantry's code; what goes is for the others to say. */
+/**
+ * The base class for modeled autoscalers. It scales up with Gantry's algorithm, and subclasses decide what to
+ * scale down.
+ */
 abstract class PeerPolicy implements ScalingPolicy {
   protected readonly fork: CellFork;
   readonly #growth: PoolScaler;
@@ -59,7 +64,7 @@ abstract class PeerPolicy implements ScalingPolicy {
     }
   }
 
-  /** Names of those to be returned. */
+  /** Returns the names of the machines to deprovision. */
   protected abstract going(
     pool: Pool,
     sight: { resting: readonly Resting[]; emptying: Emptying; grows: boolean; nowMs: number },
@@ -68,7 +73,7 @@ abstract class PeerPolicy implements ScalingPolicy {
 
 type Sight = Parameters<PeerPolicy['going']>[1];
 
-/** Machines kept idle: the more there are, the more. */
+/** The minimum and maximum number of idle machines that the Fenzo model maintains. */
 const fenzoIdle = { minIdle: 1, maxIdle: 3 };
 
 export class FenzoPolicy extends PeerPolicy {
@@ -128,12 +133,15 @@ export class ClusterAutoscalerPolicy extends PeerPolicy {
 }
 
 export class KarpenterPolicy extends PeerPolicy {
-  /** `mayMove`: which tasks are not marked `karpenter.sh/do-not-disrupt`. */
+  /** `mayMove` selects the tasks that are not annotated with `karpenter.sh/do-not-disrupt`. */
   constructor(fork: CellFork, profile: Profile, mayMove: (task: Task) => boolean = () => true) {
     super(fork, profile, { mayMove, maxFailures: 100 });
   }
 
-  /** Empty ones first, else as many as can go together from those with the fewest tasks on, else a single one. */
+  /**
+   * Removes empty machines first. Otherwise removes as many machines as can be drained together, starting
+   * with the machine that has the fewest tasks.
+   */
   protected override going(pool: Pool, { resting, emptying }: Sight): string[] {
     const budget = Math.ceil(membersOf(pool).length / 10) - pool.leaving.length;
     const most = Math.max(0, Math.min(budget, membersOf(pool).length - pool.min));

@@ -1,6 +1,6 @@
 /**
- * All policies on the same loads: what the machines cost beside the least that they could, how long tasks wait, and what
- * the moves cost them. Pure, by seed.
+ * Compares all autoscaling policies on the same workload: machine cost against the lower bound, task waiting
+ * times, and work lost to evictions. Deterministic for a given seed.
  */
 
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -22,13 +22,16 @@ import type { ScalingPolicy } from './scaling-policy.ts';
 export interface PolicyRow {
   policy: string;
   machineHours: number;
-  /** Beside the bound: 0.1 is a tenth more. */
+  /** The cost above the lower bound, as a fraction: 0.1 means 10% more. */
   above: number;
   waitingSeconds: { p50: number; p95: number };
-  /** Tasks that had to leave their machine: those of services go on elsewhere, those of batch work begin anew. */
+  /**
+   * The number of service tasks evicted by scale-down, which continue elsewhere. `ended` counts evicted batch
+   * tasks, which start over.
+   */
   moved: number;
   ended: number;
-  /** Of batch work that was ended, or whose machine died. */
+  /** The CPU-hours of batch work lost to evictions and machine failures. */
   lostCpuHours: number;
   fetched: number;
 }
@@ -36,11 +39,14 @@ export interface PolicyRow {
 export interface LoadStudy {
   load: string;
   tasks: number;
-  /** Beside these: they ask for more than any machine has, and would wait under every policy. */
+  /** The number of tasks excluded because they fit no machine and would stay pending under every policy. */
   leftOut: number;
-  /** What no policy can do without. */
+  /** The lower bound on machine-hours for any policy. */
   leastMachineHours: number;
-  /** What it takes who knows all ends and moves nothing; for one kind of machine only. */
+  /**
+   * The machine-hours of an idealized scheduler that knows every task's duration and moves no tasks. Set only
+   * if there is a single machine type.
+   */
   knownEndsMachineHours?: number;
   rows: PolicyRow[];
 }
@@ -48,15 +54,15 @@ export interface LoadStudy {
 export interface StudyOptions
   extends Pick<ElasticOptions, 'pools' | 'arrivalSeconds' | 'lostArrivals' | 'lifeSeconds' | 'seed'> {
   load: string;
-  /** Absent: until the last task has come. */
+  /** The trace time at which the study stops. Defaults to the arrival of the last task. */
   untilSeconds?: number;
-  /** Absent: the default one. */
+  /** The scheduling profile. If unset, the default profile is used. */
   profile?: Profile;
 }
 
 type MakePolicy = (fork: CellFork, profile: Profile) => ScalingPolicy;
 
-/** The code of the scheduler's process, for pools with this `idleAfter`. */
+/** Creates a policy that runs Gantry's real autoscaler with this `idleAfter` for all pools. */
 function gantry(idleAfterMs: number): MakePolicy {
   return (fork, profile) => {
     const scaler = new PoolScaler(fork, profile);
@@ -80,13 +86,16 @@ const policies: Readonly<Record<string, MakePolicy>> = {
   'Karpenter, batch work marked': (fork, profile) => new KarpenterPolicy(fork, profile, isService),
 };
 
-/** Throws ApiError BadRequest when no machine would hold any of the tasks. */
+/** Runs every policy on the trace. Throws ApiError BadRequest if no task fits on any machine. */
 export function studyPolicies(all: readonly SimTask[], options: StudyOptions): LoadStudy {
   const { load, pools, profile = new Profile(), untilSeconds = all.at(-1)?.arrival ?? 0, ...rest } = options;
   const rooms = pools.map(({ node }) => nodeFacts(node).allocatable);
   const trace = all.filter(({ task }) => rooms.some((room) => fits(taskRequests(task.spec), room)));
   if (trace.length === 0)
-    throw new ApiError('BadRequest', `${load}: no task fits on any of the machines; --nodes names others`);
+    throw new ApiError(
+      'BadRequest',
+      `${load}: no task fits on any of the machines; use --nodes to specify other machine types`,
+    );
   const least = leastMachineSeconds(trace, pools, untilSeconds);
   const ofOthers = trace.map(withoutBatchJob);
   const rows = Object.entries(policies).map(([name, policy]) => {
@@ -109,7 +118,10 @@ export function studyPolicies(all: readonly SimTask[], options: StudyOptions): L
   };
 }
 
-/** Schedulers beside other autoscalers do not spread the tasks of a batch job. */
+/**
+ * Removes a batch task's job, because the schedulers used with other autoscalers do not spread the tasks of a
+ * batch job.
+ */
 function withoutBatchJob({ task, ...one }: SimTask): SimTask {
   if (isService(task)) return { ...one, task };
   const { job: _job, ...spec } = task.spec;

@@ -1,8 +1,11 @@
-/** Who decides how many machines there are: Gantry's own code, and other autoscalers' rules beside it. */
+/**
+ * An autoscaling policy for simulations: either Gantry's own autoscaler or a model of another autoscaler's
+ * rules.
+ */
 import type { PoolDecision } from '../../cluster-autoscaler/pool.ts';
 import type { Look } from '../../cluster-autoscaler/pool-scaler.ts';
 
 export interface ScalingPolicy {
-  /** By pool. */
+  /** Returns the scaling decision for each node pool, by name. */
   look(look: Look): ReadonlyMap<string, PoolDecision>;
 }

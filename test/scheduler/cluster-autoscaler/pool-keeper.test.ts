@@ -35,7 +35,7 @@ it('a task that fits nowhere makes its pool grow, and an idle machine leaves', a
   await statusBecomes('big', { wanted: 1, reason: '1 more for tasks that fit nowhere' });
   await cell.cluster.until(async () => {
     const { items } = await cell.cluster.client.list(Event);
-    return items.some(({ message }) => message === 'a machine of pool big is on its way');
+    return items.some(({ message }) => message === 'waiting for a new machine from node pool "big"');
   });
   await cell.createNode('m1', { labels: { 'gantry.dev/node-pool': 'big' } });
   await cell.cluster.until(async () => (await cell.nodeOfTask('waits')) === 'm1');

@@ -177,7 +177,10 @@ describe('traces that are no good', () => {
     ['sn,cpu_milli\na,1', 'nodes:1: has no column "memory_mib"'],
     ['sn,cpu_milli,memory_mib,gpu,model\na,x,1,1,', 'nodes:2: cpu_milli: "x" is not a whole number'],
     ['sn,cpu_milli,memory_mib,gpu,model\na,-1,1,1,', 'nodes:2: cpu_milli: "-1" is not'],
-    ['sn,cpu_milli,memory_mib,gpu,model\na,1,1,1,m,more', 'nodes:2: has 6 fields, the header has 5'],
+    [
+      'sn,cpu_milli,memory_mib,gpu,model\na,1,1,1,m,more',
+      'nodes:2: the line has 6 fields, but the header has 5',
+    ],
   ])('%j says what and where', (text, message) => {
     expect(() => openbNodes(text, 'nodes')).toThrow(message);
   });

@@ -174,8 +174,8 @@ describe('traces that are no good', () => {
     ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a whole number'],
     ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a quantity'],
     ['[{"arrival":1,"cpu":"-"}]', 'trace:2: cpu: "-" is not a quantity'],
-    ['{"a":1}', 'trace: is neither a list nor an object with items'],
-    ['[{"kind":"Node"}]', 'trace: holds something that is no Task object'],
+    ['{"a":1}', 'trace: must contain a JSON array or an object with an "items" array'],
+    ['[{"kind":"Node"}]', 'trace: contains an item that is not a valid Task object'],
     ['{', 'trace: '],
     ['name,arrival,cpu\na,1,1\na,2,1', 'trace: the name "sim/a" is there twice'],
   ])('%j says what and where', (text, message) => {

@@ -21,7 +21,7 @@ describe('why a gang is pending', () => {
     if (why.fits) throw new Error('it should not fit');
     expect(why.explanation.message).toContain('the gang needs 4 tasks placed at once, and 2 fit');
     expect(why.counterfactuals.map(({ text }) => text)).toEqual([
-      'if its gang needed 2 at once',
+      "if the gang's minMember were 2",
       'if 2 more nodes like n1 came',
     ]);
   });

@@ -26,19 +26,19 @@ describe('a task that fits nowhere', () => {
   it('hears which machine is on its way, and since when', () => {
     const machines = [{ id: 'big-1', phase: 'Arriving' as const, since: '2030-01-01T00:00:20Z' }];
     expect(why('8', [poolOf('small', '4'), poolOf('big', '16', { arriving: 1, machines })])).toBe(
-      'a machine of pool big is on its way, since 2030-01-01T00:00:20Z (40 s ago)',
+      'waiting for a new machine from node pool "big", since 2030-01-01T00:00:20Z (40 s ago)',
     );
   });
 
   it.each([
-    [{ wanted: 3 }, 'pool big has machines for it, and has all 3 that it may have'],
-    [{ wanted: 1 }, 'pool big can fetch a machine for it, and will within seconds'],
+    [{ wanted: 3 }, 'node pool "big" could run this task, but is at its maximum size (3); raise spec.max'],
+    [{ wanted: 1 }, 'node pool "big" can run this task and will start provisioning a machine within seconds'],
     [
       {
         retryTime: '2030-01-01T00:05:00Z',
         conditions: [{ type: 'Provisioned', status: 'False' as const, message: 'out of stock' }],
       },
-      'pool big has machines for it that cannot be fetched: out of stock; it is tried again at 2030-01-01T00:05:00Z',
+      'node pool "big" could run this task, but provisioning failed: out of stock; retrying at 2030-01-01T00:05:00Z',
     ],
   ])('hears why none comes: %j', (status, said) => {
     expect(why('8', [poolOf('big', '16', status as Partial<NodePool['status']>)])).toBe(said);
@@ -49,7 +49,7 @@ describe('a task that fits nowhere', () => {
       poolOf(`p${at}`, '16', { wanted: at === 7 ? 0 : 3 }),
     );
     expect(why('32', pools)).toBe(
-      'no pool has a machine for it: p0, p1, p2, p3, p4 and 95 more (insufficient cpu)',
+      'no node pool can run this task: p0, p1, p2, p3, p4 and 95 more (insufficient cpu)',
     );
     expect(why('8', pools)).toMatch(
       /^pool p7 can fetch a machine for it[^;]*;[^;]*;[^;]*; 97 more pools have such machines$/,
@@ -58,7 +58,7 @@ describe('a task that fits nowhere', () => {
 
   it('hears why no pool would help', () => {
     expect(why('32', [poolOf('small', '4'), poolOf('big', '16')])).toBe(
-      'no pool has a machine for it: small, big (insufficient cpu)',
+      'no node pool can run this task: small, big (insufficient cpu)',
     );
     expect(why('8', [poolOf('big', '16')], 0)).toMatch(/^best-effort tasks run on what is left over/);
     expect(why('8', [])).toBeUndefined();

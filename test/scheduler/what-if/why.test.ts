@@ -43,7 +43,7 @@ describe('why', () => {
       running: { a: { nodeName: 'n2', job: 'web', requests: { cpu: '6500m' } } },
     };
     expect(texts(ask(words, { requests: { cpu: '3', memory: '1Gi' } }))).toEqual([
-      'if it asked for cpu <= 2: n1',
+      'if it requested cpu <= 2: n1',
       'when job default/web ends (1 task): n2',
       'if one more node like n2 came: n2-more',
     ]);
@@ -58,11 +58,11 @@ describe('why', () => {
     const [little, much] = [lending({ cpu: '1200m', memory: '0' }), lending({ cpu: '1', memory: '2Gi' })];
     const added = 'if one more node like n1 came: n1-more';
     expect(texts(ask(little, batch))).toEqual([
-      'if node n1 lent more of what production reserves (now cpu 1200m, memory 0): n1',
+      'if node n1 reclaimed more unused resources from production tasks (now cpu 1200m, memory 0): n1',
       added,
     ]);
     expect(texts(ask(much, { ...batch, lentRoom: 'Never' }))).toEqual([
-      'if it took lent room (lentRoom: Allowed): n1',
+      'if it accepted reclaimed resources (lentRoom: Allowed): n1',
       added,
     ]);
     expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
@@ -70,7 +70,7 @@ describe('why', () => {
 
   it('what is short of two resources on every node is told both', () => {
     expect(texts(ask({ nodes: { n1: small } }, { requests: { cpu: '3', memory: '8Gi' } }))).toEqual([
-      'if it asked for cpu <= 2 and memory <= 4Gi: n1',
+      'if it requested cpu <= 2 and memory <= 4Gi: n1',
     ]);
   });
 
@@ -115,7 +115,7 @@ describe('why', () => {
       },
     };
     expect(texts(ask(words, { requests: milli(600) }))).toContain(
-      'if it asked for gantry.dev/gpu-milli <= 400: n1',
+      'if it requested gantry.dev/gpu-milli <= 400: n1',
     );
   });
 
@@ -142,7 +142,7 @@ describe('why', () => {
     const taints = [{ key: 'dedicated', effect: 'NoSchedule' as const }];
     const words = { nodes: { n1: { taints, ...small } } };
     expect(texts(ask(words, { requests: { cpu: '3' } }))).toEqual([
-      'if taint dedicated:NoSchedule were tolerated, and if it asked for cpu <= 2: n1',
+      'if taint dedicated:NoSchedule were tolerated, and if it requested cpu <= 2: n1',
     ]);
   });
 
@@ -251,7 +251,11 @@ it.each<[string, Record<string, string>, string | undefined]>([
     { cpu: '1', memory: '1Gi' },
     'it asks for more than a unit of reservation default/night keeps: memory 1Gi of 0',
   ],
-  ['nihgt', { cpu: '1' }, 'its label names reservation default/nihgt, which keeps no room or does not exist'],
+  [
+    'nihgt',
+    { cpu: '1' },
+    "the task's label refers to reservation default/nihgt, which does not exist or holds no capacity",
+  ],
 ])('a task with the label %s that asks for %j hears why no unit takes it', (name, requests, said) => {
   const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });
   const { nodes, tasks } = objectsOf({
