@@ -83,8 +83,8 @@ function metricsText({ metrics, queue }: DebugSource): string {
       'scheduler_conflict_fraction',
       'gauge',
       [[{}, fraction]],
-      'Of the binds asked for, the share that somebody else was faster with.',
+      'Fraction of binds rejected because of a conflicting concurrent change.',
     ),
-    metric('scheduler_pending_tasks', 'gauge', pending, 'Tasks that wait, by where they wait.'),
+    metric('scheduler_pending_tasks', 'gauge', pending, 'Number of pending tasks, by scheduling queue.'),
   );
 }

@@ -59,7 +59,7 @@ it('moves a service for a large task that would wait for ever', async () => {
   await start('large', { cpu: 24 });
   await cluster.succeed('wait', 'job/large', '--for=jsonpath={.status.pending}=1', '--timeout=30s');
   expect((await cluster.succeed('why', 'job/large')).stdout).toMatch(
-    /it starts within \d minutes, when task\/web-\d-0 has moved elsewhere/,
+    /it starts within \d minutes, when task\/web-\d-0 has moved to another node/,
   );
   await available('large', '100s');
   await available('web', '30s');

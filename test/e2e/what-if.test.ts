@@ -47,7 +47,7 @@ describe('what-if on a cluster of three nodes', () => {
     expect(stdout).toMatch(/^task default\/huge-0-0 is pending: Unschedulable/);
     expect(stdout).toMatch(/3 +NodeResourcesFit +insufficient cpu/);
     const { counterfactuals } = await cluster.json<Why>('why', 'huge-0-0');
-    const [, cpu = ''] = /^if it asked for cpu <= (\S+)$/.exec(counterfactuals[0]?.text ?? '') ?? [];
+    const [, cpu = ''] = /^if it requested cpu <= (\S+)$/.exec(counterfactuals[0]?.text ?? '') ?? [];
     expect(cpu).not.toBe('');
     await cluster.gantry(['apply', '-f', '-'], { input: huge.replace('"1000"', `"${cpu}"`) });
     await eventually('the task to be placed', async () =>

@@ -37,7 +37,7 @@ describe('the devices of a task', () => {
     expect(cell.decide(gpus(1000)).node).toBe('n1');
     expect(cell.answer(gpus(2000))).toContain('insufficient gantry.dev/gpu-milli');
     cell.run('b', 'n1', { ...gpus(100), devices: { gpu0: 100 } });
-    expect(cell.answer(gpus(1000))).toBe('0/1 nodes are available: 1 without 1 GPUs that nobody shares');
+    expect(cell.answer(gpus(1000))).toBe('0/1 nodes are available: 1 without 1 completely free GPU');
   });
 
   it('a node without devices has none, whatever it says is allocatable', () => {

@@ -179,7 +179,7 @@ describe('what a task holds on its node', () => {
   it('a node that shrank under its tasks takes no more, and says how much is missing', () => {
     const cell = new Cell({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run('there', 'n1', ask);
     expect(cell.answer({ requests: { cpu: '50m' } })).toBe(
-      '0/1 nodes are available: 1 insufficient cpu; closest n1 needs 50m more cpu',
+      '0/1 nodes are available: 1 insufficient cpu; closest node n1 needs 50m more cpu',
     );
   });
 
@@ -196,7 +196,7 @@ describe('node ports', () => {
     expect(cell.answer({ ports: [{ containerPort: 80, hostPort: 8080 }] })).toBe('n2');
     cell.run('too', 'n2', { ports: [{ containerPort: 8080 }] });
     expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe(
-      '0/2 nodes are available: 2 port TCP/8080 taken',
+      '0/2 nodes are available: 2 with host port TCP/8080 in use',
     );
   });
 

@@ -223,7 +223,7 @@ describe('against the API server', () => {
       return status.pending?.reason === 'Unschedulable' ? status.pending : undefined;
     });
     expect(pending.message).toContain(
-      'the gang needs 7 tasks placed at once, and 6 fit; even an empty cluster would fit at most 6',
+      'the gang needs 7 tasks scheduled together, but 6 fit; even an empty cluster would fit at most 6',
     );
     expect(await cell.boundTasks()).toEqual([]);
   });

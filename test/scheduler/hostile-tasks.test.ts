@@ -65,7 +65,11 @@ describe('a task that can never be placed', () => {
       { requests: { 'gantry.dev/gpu-milli': '64000' } },
       '2 insufficient gantry.dev/gpu-milli',
     ],
-    ['spreads over labels nobody has', { topologySpreadConstraints: [over('moon')] }, '2 without label moon'],
+    [
+      'spreads over labels nobody has',
+      { topologySpreadConstraints: [over('moon')] },
+      '2 missing topology label moon',
+    ],
     [
       'wants to be where it may not be',
       {
@@ -92,7 +96,7 @@ describe('a task that can never be placed', () => {
           },
         },
       },
-      'must be near to over zone',
+      'not matching pod affinity (topologyKey zone)',
     ],
   ];
 

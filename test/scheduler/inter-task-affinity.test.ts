@@ -245,14 +245,14 @@ describe('contradictory demands', () => {
     const cell = new Cell(three).run('there', 'a', { labels: security });
     const terms = term('region', [is('service', 'securityscan')]);
     expect(cell.answer({ affinity: { ...near(terms).affinity, ...far(terms).affinity } })).toBe(
-      '0/3 nodes are available: 2 breaking anti-affinity over region, 1 without tasks it must be near to over region',
+      '0/3 nodes are available: 2 violating pod anti-affinity (topologyKey region), 1 not matching pod affinity (topologyKey region)',
     );
   });
 
   it('a task refused by those that run says by whom', () => {
     const cell = new Cell(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
     expect(cell.answer({ labels: { app: 'x' } })).toBe(
-      '0/1 nodes are available: 1 refused by anti-affinity of tasks there over region',
+      '0/1 nodes are available: 1 violating the pod anti-affinity of existing tasks (topologyKey region)',
     );
   });
 });

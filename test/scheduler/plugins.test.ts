@@ -99,7 +99,7 @@ describe('what a score comes from is said in words', () => {
           },
         },
       },
-      '100 % of its preferences met, by weight',
+      'matches 100 % of the preferred node affinity, by weight',
     ],
   ])('%s', (plugin, task, words) => {
     const cell = new Cell({
@@ -118,7 +118,7 @@ describe('what a score comes from is said in words', () => {
       gpu,
     );
     expect(whyOn(cell, 'n2', 'Fragmentation', gpu)).toBe(
-      '400 thousandths of a GPU more would be of no use to tasks to be expected',
+      'expected GPU fragmentation increases by 400 thousandths of a GPU',
     );
   });
 

@@ -42,7 +42,7 @@ it('a curve of utilisation can be scored by', async () => {
 
 it.each([
   ['extends: fastest', 'extends must be one of pack, spread'],
-  ['weights: {NodePorts: 1}', 'weights.NodePorts must be the weight of a plugin that scores'],
+  ['weights: {NodePorts: 1}', 'weights.NodePorts must be the weight of a scoring plugin'],
   ['weights: {BestFit: -1}', 'weights.BestFit must be a whole number'],
   ['wieghts: {}', 'wieghts must be left out'],
   ['requestedToCapacityRatio: {shape: 5}', 'requestedToCapacityRatio.shape must be a list'],
@@ -54,7 +54,7 @@ it.each([
 
 it('a name that is no profile is told those there are', async () => {
   await expect(chooseProfile({ profile: 'fast' })).rejects.toThrow(
-    'no scheduler profile "fast": name pack, spread',
+    'unknown scheduler profile "fast": use pack, spread',
   );
   await expect(chooseProfile({ profile: join(scratch, 'absent.yaml') })).rejects.toThrow('no such file');
 });

@@ -200,7 +200,7 @@ describe('preemption', () => {
     const pending = await cluster.until(async () => (await getTask('web-0')).status.pending);
     expect(pending).toMatchObject({
       reason: 'Preempting',
-      message: expect.stringContaining('room is being made on n1'),
+      message: expect.stringContaining('waiting for tasks on nominated node n1'),
     });
     await cluster.until(async () => (await eventsOf('web-0')).some(({ reason }) => reason === 'Preempting'));
     expect(await nodeNameOf('web-0')).toBeUndefined();
@@ -345,7 +345,7 @@ describe('preemption', () => {
     const pending = await cluster.until(async () => (await getTask('web-0')).status.pending);
     expect(pending).toMatchObject({
       reason: 'SchedulingGated',
-      message: 'held back by its scheduling gates: quota, data',
+      message: 'blocked by scheduling gates: quota, data',
     });
     const leave = (...names: string[]) =>
       cluster.client.patch(Task, key, {
@@ -436,7 +436,7 @@ describe('pending tasks', () => {
     expect(pending).toMatchObject({
       reason: 'Unschedulable',
       message:
-        '0/3 nodes are available: 2 insufficient cpu, 1 cordoned; closest n2 needs 2 more cpu (6 asked, 4 in all)',
+        '0/3 nodes are available: 2 insufficient cpu, 1 cordoned; closest node n2 needs 2 more cpu (6 requested, 4 allocatable)',
       nodes: {
         total: 3,
         rejected: [

@@ -121,7 +121,7 @@ describe('node table', () => {
 
 describe('profile', () => {
   it('needs exactly one order of the queue', () => {
-    expect(() => new Profile([])).toThrow('exactly one plugin with queueSort');
+    expect(() => new Profile([])).toThrow('exactly one plugin that implements queueSort');
   });
 
   it('weights decide between plugins that disagree', () => {

@@ -109,7 +109,7 @@ describe('a plugin that', () => {
   it.each([
     ['throws', "() => { throw new Error('bang'); }", /Bad: bang/],
     ['loops', '() => { for (;;); }', /Bad: .*timed out/],
-    ['refuses with no reason', '() => 7', /neither a reason nor undefined/],
+    ['refuses with no reason', '() => 7', /must return a non-empty reason or undefined/],
     ['reaches for the process', '() => process.exit(1)', /process is not defined/],
   ])('%s is off, and the rest goes on', (_name, filter, problem) => {
     const plugins = of(`[
@@ -140,7 +140,7 @@ describe('a plugin that', () => {
       new Cell({ a: {}, b: {} }),
     );
     expect(decide()).toBe('a');
-    expect(failures[0]).toContain('not a number from 0 to 100');
+    expect(failures[0]).toContain('must return a number from 0 to 100');
   });
 
   it('changes what it is given changes nothing', () => {

@@ -92,7 +92,9 @@ describe('a task with claims', () => {
       expect(cell.answer(mounts('data'))).toBe(node);
     }
     cell.state.removeNode('n2');
-    expect(cell.answer(mounts('data'))).toBe('0/2 nodes are available: 2 without the volume of claim data');
+    expect(cell.answer(mounts('data'))).toBe(
+      '0/2 nodes are available: 2 without the volume of PersistentVolumeClaim "data"',
+    );
   });
 
   it('ignores the retained volume of a deleted claim of the same name', () => {
@@ -113,7 +115,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('big'))).toBe('n2');
     cell.state.claims.setVolume(volumeOf('other', 'n2'));
     expect(cell.answer(mounts('big'))).toBe(
-      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 unable to provision local volumes; closest n1 needs 2Gi more ephemeral-storage (8Gi asked, 6Gi in all)',
+      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 unable to provision local volumes; closest node n1 needs 2Gi more ephemeral-storage (8Gi requested, 6Gi allocatable)',
     );
   });
 
@@ -134,7 +136,7 @@ describe('a task with claims', () => {
       cell.state.claims.setClaim(claimOf(claim));
       cell.state.claims.setVolume(volumeOf(claim, node));
     }
-    expect(cell.answer(mounts('left', 'right'))).toContain('without the volume of claim');
+    expect(cell.answer(mounts('left', 'right'))).toContain('without the volume of PersistentVolumeClaim');
   });
 
   it.each([
@@ -146,7 +148,7 @@ describe('a task with claims', () => {
   ])('waits while the claim %s', (problem, spec) => {
     if (spec) cell.state.claims.setClaim(claimOf('data', spec));
     expect(cell.answer(mounts('data'))).toBe(
-      `0/3 nodes are available: 3 of no use while claim data ${problem}`,
+      `0/3 nodes are available: 3 excluded (PersistentVolumeClaim "data" ${problem})`,
     );
   });
 
@@ -198,7 +200,7 @@ describe('a task with claims', () => {
     const claims = { claims: [claimOf('data')], volumes: [volumeOf('data', 'n1')], classes: [local] };
     const fork = new ForkedCell([nodeOf('n1', disk('6Gi')), nodeOf('n2', disk('6Gi'))], [], { claims });
     const relaxation = fork.relaxationsOf(task).find(({ kind }) => kind === 'claim');
-    expect(relaxation?.text).toBe('if it did not use claim data, whose volume is on n1');
+    expect(relaxation?.text).toBe('if it did not use PersistentVolumeClaim "data", whose volume is on n1');
     const relaxed = { ...task, spec: { ...task.spec, ...relaxation?.change(task.spec) } };
     expect([fork.decide(task).node, fork.decide(relaxed).node]).toEqual([undefined, 'n2']);
   });

@@ -89,7 +89,7 @@ describe('the plan of a cluster', () => {
     expect(flagOf('scheduler-batch', '--name')).toBe('batch');
     expect(flagOf('scheduler-batch', '--profile')).toBe(resolve('docs/examples/scheduler-profile.yaml'));
     await expect(plan({ scheduler: ['batch'] })).rejects.toThrow('must be NAME=PROFILE');
-    await expect(plan({ scheduler: ['batch=fast'] })).rejects.toThrow('no scheduler profile "fast"');
+    await expect(plan({ scheduler: ['batch=fast'] })).rejects.toThrow('unknown scheduler profile "fast"');
   });
 
   it('joins three etcd members into one cluster, started before all else', async () => {

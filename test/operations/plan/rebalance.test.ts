@@ -98,7 +98,7 @@ it('moves a service apart with all its tasks ready at any time, and finds nothin
   await serveTogether();
   const { code, out, fewest } = await run();
   expect(out).toMatch(
-    /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; then 1\n1 move \(room, spread\)\n$/,
+    /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; after the move, 1\n1 move \(room, spread\)\n$/,
   );
   expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
   expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
@@ -124,6 +124,6 @@ it('names a service that would gain by a move and may not surge', async () => {
     code: 0,
     out:
       '0 moves (room, spread)\n' +
-      'job default/web moves only with --allow-gaps, as spec.update.maxSurge is 0; to gain: job/web has 2 of its 2 tasks on n1; then 1\n',
+      'job default/web moves only with --allow-gaps, as spec.update.maxSurge is 0; to gain: job/web has 2 of its 2 tasks on n1; after the move, 1\n',
   });
 });

@@ -71,7 +71,7 @@ describe('a pool grows', () => {
     cell.wait(...many(6, 'm', gang));
     const { decisions, unserved } = cell.look();
     expect(decisions.get('big')?.wanted).toBe(1);
-    expect([...unserved.values()][0]).toMatch(/the gang needs 6 tasks placed at once/);
+    expect([...unserved.values()][0]).toMatch(/the gang needs 6 tasks scheduled together/);
     cell.pools[0]!.max = 6;
     expect(cell.wanted()).toEqual({ big: 6 });
   });

@@ -32,7 +32,7 @@ it('a task that fits nowhere makes its pool grow, and an idle machine leaves', a
   cell.startScheduler();
   await createPool('big');
   await cell.createTask('waits', { requests: { cpu: '3' }, priority: 100_000 });
-  await statusBecomes('big', { wanted: 1, reason: '1 more for tasks that fit nowhere' });
+  await statusBecomes('big', { wanted: 1, reason: 'adding 1 for unschedulable tasks' });
   await cell.cluster.until(async () => {
     const { items } = await cell.cluster.client.list(Event);
     return items.some(({ message }) => message === 'waiting for a new machine from node pool "big"');
@@ -41,7 +41,7 @@ it('a task that fits nowhere makes its pool grow, and an idle machine leaves', a
   await cell.cluster.until(async () => (await cell.nodeOfTask('waits')) === 'm1');
   expect(await statusOf('big')).toMatchObject({ wanted: 1 });
   await cell.reportStopped('waits');
-  await statusBecomes('big', { wanted: 0, leaving: ['m1'], reason: '1 less, as nobody needs it' });
+  await statusBecomes('big', { wanted: 0, leaving: ['m1'], reason: 'removing 1 unneeded machine' });
 });
 
 it('the first pool of a cluster is looked at within seconds, not at the next round', async () => {

@@ -32,7 +32,7 @@ describe('a scheduler of the library', () => {
       {
         task: { id: 'large' },
         message:
-          '0/2 nodes are available: 2 insufficient cpu; closest a needs 1 more cpu (3 asked, 2 in all)',
+          '0/2 nodes are available: 2 insufficient cpu; closest node a needs 1 more cpu (3 requested, 2 allocatable)',
         reasons: [{ reason: 'insufficient cpu', count: 2 }],
       },
     ]);

@@ -79,7 +79,7 @@ describe('a rebalance', () => {
   it('spreads what came too close together when a node was gone', () => {
     const cell = cellOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
     expect(told(plan(cell, 'spread'))).toEqual([
-      'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; then 2',
+      'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; after the move, 2',
     ]);
   });
 
@@ -87,7 +87,7 @@ describe('a rebalance', () => {
     const cell = cellOf(['a1', 'a2'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
     const big = taskOf('big', { requests: { cpu: '4', memory: '1Gi' } });
     expect(told(plan(cell, 'room', { waiting: [big] }))).toEqual([
-      'y-0-0 a2 > a1: room on a2 for default/big (cpu 4, memory 1Gi)',
+      'y-0-0 a2 > a1: frees capacity on a2 for default/big (cpu 4, memory 1Gi)',
     ]);
   });
 
@@ -105,7 +105,7 @@ describe('a rebalance', () => {
 
   it('frees machines whose tasks fit on others that are in use', () => {
     const cell = cellOf(['a1', 'a2', 'a3'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
-    expect(told(plan(cell, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes free']);
+    expect(told(plan(cell, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes empty']);
   });
 
   it('brings down the fullest', () => {
@@ -115,7 +115,9 @@ describe('a rebalance', () => {
       serve('y', '1', ['a1']),
       serve('z', '1', ['a1']),
     );
-    expect(told(plan(cell, 'even'))).toEqual(['x-0-0 a1 > a2: a1 is 75 % full, a2 0 %; then 50 % and 25 %']);
+    expect(told(plan(cell, 'even'))).toEqual([
+      'x-0-0 a1 > a2: a1 is 75 % full, a2 0 %; after the move, 50 % and 25 %',
+    ]);
   });
 
   it('moves nobody who would be missed, unless that is allowed', () => {

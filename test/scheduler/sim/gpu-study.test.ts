@@ -174,8 +174,8 @@ describe('the published table', () => {
 
 describe('traces that are no good', () => {
   it.each([
-    ['sn,cpu_milli\na,1', 'nodes:1: has no column "memory_mib"'],
-    ['sn,cpu_milli,memory_mib,gpu,model\na,x,1,1,', 'nodes:2: cpu_milli: "x" is not a whole number'],
+    ['sn,cpu_milli\na,1', 'nodes:1: missing required column "memory_mib"'],
+    ['sn,cpu_milli,memory_mib,gpu,model\na,x,1,1,', 'nodes:2: cpu_milli: "x" is not a non-negative integer'],
     ['sn,cpu_milli,memory_mib,gpu,model\na,-1,1,1,', 'nodes:2: cpu_milli: "-1" is not'],
     [
       'sn,cpu_milli,memory_mib,gpu,model\na,1,1,1,m,more',

@@ -171,13 +171,13 @@ it('the chart of a nearly empty cell over months can be read', () => {
 
 describe('traces that are no good', () => {
   it.each([
-    ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a whole number'],
+    ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a non-negative integer'],
     ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a quantity'],
     ['[{"arrival":1,"cpu":"-"}]', 'trace:2: cpu: "-" is not a quantity'],
     ['{"a":1}', 'trace: must contain a JSON array or an object with an "items" array'],
     ['[{"kind":"Node"}]', 'trace: contains an item that is not a valid Task object'],
     ['{', 'trace: '],
-    ['name,arrival,cpu\na,1,1\na,2,1', 'trace: the name "sim/a" is there twice'],
+    ['name,arrival,cpu\na,1,1\na,2,1', 'trace: duplicate name "sim/a"'],
   ])('%j says what and where', (text, message) => {
     expect(() => parseTrace(text, 'trace')).toThrow(message);
   });

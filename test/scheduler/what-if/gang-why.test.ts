@@ -19,10 +19,10 @@ describe('why a gang is pending', () => {
     const cell = { nodes: [node('n1'), node('n2'), node('n3')], tasks: [there] };
     const why = whyGangPending(cell, members[0]!, members);
     if (why.fits) throw new Error('it should not fit');
-    expect(why.explanation.message).toContain('the gang needs 4 tasks placed at once, and 2 fit');
+    expect(why.explanation.message).toContain('the gang needs 4 tasks scheduled together, but 2 fit');
     expect(why.counterfactuals.map(({ text }) => text)).toEqual([
       "if the gang's minMember were 2",
-      'if 2 more nodes like n1 came',
+      'if 2 more nodes like n1 were added',
     ]);
   });
 

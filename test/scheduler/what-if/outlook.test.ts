@@ -37,7 +37,7 @@ it('is between what its kind took so far and the deadline of who is in the way',
       running('a-0', { ...a, nodeName: 'n1' }, '2030-01-01T00:50:00Z'),
       running('a-1', { ...a, nodeName: 'n1' }, '2030-01-01T00:00:00Z', '2030-01-01T00:20:00Z'),
     ]),
-  ).toBe('in 10 to 60 minutes, when job/a ends, on n1');
+  ).toBe('in 10 to 60 minutes, when job/a finishes, on n1');
 });
 
 it('is soon when a service can move', () => {
@@ -45,7 +45,7 @@ it('is soon when a service can move', () => {
   const tasks = ['n1', 'n2'].map((nodeName) =>
     running(`web-${nodeName}`, { ...web, nodeName }, '2030-01-01T00:50:00Z'),
   );
-  expect(textIn(2, tasks)).toBe('within 2 minutes, when task/web-n1 has moved elsewhere, on n1');
+  expect(textIn(2, tasks)).toBe('within 2 minutes, when task/web-n1 has moved to another node, on n1');
 });
 
 it('is not known when nobody can move or has to end', () => {
@@ -76,7 +76,7 @@ describe('a gang starts', () => {
   };
 
   it('when the last of those in the way has ended', () => {
-    expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 end, on n2, n1');
+    expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 finish, on n2, n1');
   });
 
   it('at a time nobody knows when one of them need not end', () => {
@@ -105,13 +105,13 @@ describe('before room is kept for a task', () => {
   };
 
   it('its bound has the time of those who may still be placed before it', () => {
-    const bound = 'within 17 minutes, when job/a ends, on n1';
+    const bound = 'within 17 minutes, when job/a finishes, on n1';
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [taskOf('a-1', a)], jobs: [] })).toBe(bound);
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);
   });
 
   it('and has not when nobody comes, or once the room is kept', () => {
-    const bound = 'within 1 minute, when job/a ends, on n1';
+    const bound = 'within 1 minute, when job/a finishes, on n1';
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(2)] })).toBe(bound);
     expect(textOf('2030-01-01T00:57:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);
   });

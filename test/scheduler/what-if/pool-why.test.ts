@@ -52,7 +52,7 @@ describe('a task that fits nowhere', () => {
       'no node pool can run this task: p0, p1, p2, p3, p4 and 95 more (insufficient cpu)',
     );
     expect(why('8', pools)).toMatch(
-      /^pool p7 can fetch a machine for it[^;]*;[^;]*;[^;]*; 97 more pools have such machines$/,
+      /^node pool "p7" can run this task and will start provisioning[^;]*;[^;]*;[^;]*; 97 more node pools could run this task$/,
     );
   });
 
@@ -60,7 +60,7 @@ describe('a task that fits nowhere', () => {
     expect(why('32', [poolOf('small', '4'), poolOf('big', '16')])).toBe(
       'no node pool can run this task: small, big (insufficient cpu)',
     );
-    expect(why('8', [poolOf('big', '16')], 0)).toMatch(/^best-effort tasks run on what is left over/);
+    expect(why('8', [poolOf('big', '16')], 0)).toMatch(/^best-effort tasks use only spare capacity/);
     expect(why('8', [])).toBeUndefined();
   });
 });

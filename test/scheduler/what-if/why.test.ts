@@ -44,8 +44,8 @@ describe('why', () => {
     };
     expect(texts(ask(words, { requests: { cpu: '3', memory: '1Gi' } }))).toEqual([
       'if it requested cpu <= 2: n1',
-      'when job default/web ends (1 task): n2',
-      'if one more node like n2 came: n2-more',
+      'when job default/web finishes (1 task): n2',
+      'if one more node like n2 were added: n2-more',
     ]);
   });
 
@@ -56,7 +56,7 @@ describe('why', () => {
     });
     const batch = { job: 'crunch', requests: { cpu: '1', memory: '1Gi' } };
     const [little, much] = [lending({ cpu: '1200m', memory: '0' }), lending({ cpu: '1', memory: '2Gi' })];
-    const added = 'if one more node like n1 came: n1-more';
+    const added = 'if one more node like n1 were added: n1-more';
     expect(texts(ask(little, batch))).toEqual([
       'if node n1 reclaimed more unused resources from production tasks (now cpu 1200m, memory 0): n1',
       added,
@@ -82,8 +82,8 @@ describe('why', () => {
     const required = { requiredDuringSchedulingIgnoredDuringExecution: terms };
     const affinity = { podAffinity: required, podAntiAffinity: required };
     expect(texts(ask(words, { affinity }))).toEqual([
-      'if the required pod affinity were dropped: n2',
-      'if the required anti-pod affinity were dropped: n1',
+      'if the required pod affinity were removed: n2',
+      'if the required pod anti-affinity were removed: n1',
     ]);
     const topologySpreadConstraints = [
       {
@@ -101,7 +101,7 @@ describe('why', () => {
       running: { ...words.running, v: { nodeName: 'n2', labels: { app: 'web' } } },
     };
     expect(texts(ask(full, { labels: { app: 'web' }, topologySpreadConstraints }))).toContain(
-      'if it need not be spread over zone: n1',
+      'if the topology spread constraint on zone were removed: n1',
     );
   });
 
@@ -127,15 +127,15 @@ describe('why', () => {
     expect(texts(ask({ nodes: { n1: { cordoned: true } } }, {}))).toContain('if node n1 were uncordoned: n1');
     expect(texts(ask({ nodes: { n1: { ready: false } } }, {}))).toContain('if node n1 were Ready: n1');
     expect(texts(ask({ nodes: { n1: {} } }, { nodeSelector: { disk: 'ssd' } }))).toEqual([
-      'if nodeSelector did not ask for disk=ssd: n1',
+      'if disk=ssd were removed from nodeSelector: n1',
     ]);
   });
 
   it('a port that is taken is told', () => {
     const ports = [{ containerPort: 80 }];
     const words: CellWords = { nodes: { n1: {} }, running: { a: { nodeName: 'n1', job: 'web', ports } } };
-    expect(texts(ask(words, { ports }))).toContain('if it did not need port TCP/80: n1');
-    expect(texts(ask(words, { ports }))).toContain('when job default/web ends (1 task): n1');
+    expect(texts(ask(words, { ports }))).toContain('if it did not need host port TCP/80: n1');
+    expect(texts(ask(words, { ports }))).toContain('when job default/web finishes (1 task): n1');
   });
 
   it('two changes are told together when none is enough alone', () => {
@@ -226,7 +226,10 @@ describe('a task that a reservation keeps out', () => {
     nodes: { n1: small },
     running: { 'night-unit-0': { nodeName: 'n1', reservation: 'night', requests: { cpu: '2' } } },
   };
-  const rest = ['when reservation default/night ends: n1', 'if one more node like n1 came: n1-more'];
+  const rest = [
+    'when reservation default/night is released: n1',
+    'if one more node like n1 were added: n1-more',
+  ];
 
   it.each<Record<string, string>>([{}, { 'gantry.dev/reservation': 'nihgt' }])(
     'hears of it, and of its label: %j',
@@ -245,11 +248,11 @@ describe('a task that a reservation keeps out', () => {
 
 it.each<[string, Record<string, string>, string | undefined]>([
   ['night', { cpu: '500m' }, undefined],
-  ['night', { cpu: '2' }, 'no unit of reservation default/night has enough left for it'],
+  ['night', { cpu: '2' }, 'no unit of reservation default/night has enough free capacity for the task'],
   [
     'night',
     { cpu: '1', memory: '1Gi' },
-    'it asks for more than a unit of reservation default/night keeps: memory 1Gi of 0',
+    'the task requests more than one unit of reservation default/night provides: memory 1Gi requested, 0 per unit',
   ],
   [
     'nihgt',
