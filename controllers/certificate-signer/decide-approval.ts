@@ -84,7 +84,7 @@ function decideNodeServer({ request, asked }: Asking): Verdict | undefined {
     : {
         type: 'Undecided',
         reason: 'OtherHosts',
-        message: `manual approval required: cannot verify that ${foreign.join(', ')} belongs to node ${own} (verified hosts: ${vouched.join(', ') || 'none'})`,
+        message: `the signer cannot verify that ${foreign.join(', ')} belongs to node ${own} (verified hosts: ${vouched.join(', ') || 'none'})`,
       };
 }
 

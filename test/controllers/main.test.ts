@@ -87,7 +87,7 @@ test('a controller that there is not is refused by name', async () => {
     said += text;
   });
   expect(await once(child, 'close')).toEqual([1, null]);
-  expect(said).toContain("there is no 'deployments', only job, ");
+  expect(said).toContain("unknown controller 'deployments'; valid values are job, ");
 });
 
 test('without a kubeconfig it says what is missing and ends with 1', async () => {

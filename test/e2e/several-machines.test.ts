@@ -118,7 +118,10 @@ it('a machine cannot take the name of a node that lives', async () => {
     '--node-name',
     'n2',
   );
-  expect([exitCode, stderr]).toEqual([1, expect.stringContaining('there is a node n2, and it lives')]);
+  expect([exitCode, stderr]).toEqual([
+    1,
+    expect.stringContaining('node n2 already exists and its agent is running'),
+  ]);
 });
 
 it('a node that was removed stays out until its machine joins with a token', async () => {

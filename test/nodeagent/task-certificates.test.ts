@@ -73,7 +73,9 @@ it('are refused to other nodes, and by signers that nobody is', async () => {
   const other = new TaskCertificates({ client: plane.clientOfNode('n2'), clock, services: () => [] });
   const ticking = setInterval(() => void clock.advance(100), 20);
   try {
-    await expect(other.credential(record(), wish)).rejects.toThrow('only the node that runs a task');
+    await expect(other.credential(record(), wish)).rejects.toThrow(
+      'may only be requested by the node that is running the task',
+    );
   } finally {
     clearInterval(ticking);
   }

@@ -101,10 +101,10 @@ it('a machine becomes a node, and a server with an authority of its own, without
   expect(new X509Certificate(serving.certPem).subjectAltName).toBe('DNS:n1, IP Address:127.0.0.1');
   const elsewhere = nodeCertificates('n1', '10.0.0.9').serving;
   await expect(requestCertificate(node, elsewhere, { timeoutMs: 500 })).rejects.toThrow(
-    /waits for approval: .*, as nobody can tell that 10\.0\.0\.9 belongs to node n1, which asks from n1, 127\.0\.0\.1$/,
+    /waits for approval: .*, as the signer cannot verify that 10\.0\.0\.9 belongs to node n1 \(verified hosts: n1, 127\.0\.0\.1\)$/,
   );
   await expect(requestCertificate(machine, serverAuthority('s2'))).rejects.toThrow(
-    /^the certificate was refused by gantry.dev\/authority: only servers of the cluster sign for it/,
+    /^the certificate was refused by gantry.dev\/authority: only control plane servers may request an intermediate CA/,
   );
   const server = connect({ ...config, token: `${serve.id}.${serve.secret}` });
   const own = await requestCertificate(server, serverAuthority('s2'));

@@ -133,7 +133,7 @@ test('a service that crashes is told, and that it has been calm again, once each
   }
   expect(world.titles).toEqual(['job default/web failed']);
   expect(world.messages[0]?.text).toContain(
-    'container main of task web-0-0 ended with exit code 137 (OOMKilled)',
+    'container main of task web-0-0 exited with code 137 (OOMKilled)',
   );
   await world.passes(900);
   expect(world.titles).toEqual(['job default/web failed', 'job default/web recovered']);

@@ -99,7 +99,7 @@ test('that something is well again says after what, however much was told since,
   // Alertmanager knows one alert for both.
   expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({
     after: [],
-    message: 'well again after: AtRisk; still: its certificate ends',
+    message: 'recovered from: AtRisk; still active: its certificate ends',
   });
   expect(tell(story.pass([], 'Sent'))).toMatchObject({
     after: ['AtRisk'],

@@ -105,9 +105,9 @@ test('a secret cannot make a second message out of one', async () => {
   const webhook = { url: `http://${address}`, secret: 'hook' };
   for (const headers of [{ 'X-A': 'b\r\nX-C: d' }, { Host: 'other' }, { 'Content-Length': '3' }])
     await expect(tell({ webhook }, { secrets: { 'default/hook': headers } })).rejects.toThrow(
-      'of its secret',
+      "in the receiver's Secret",
     );
-  await expect(tell({ webhook })).rejects.toThrow('there is no secret default/hook');
+  await expect(tell({ webhook })).rejects.toThrow('Secret default/hook not found');
   expect(received).toEqual([]);
 });
 
@@ -115,12 +115,12 @@ test('redirects are not followed, and answers are not told', async () => {
   const other = await server();
   const { address } = await server(302, { location: `http://${other.address}/` });
   await expect(tell({ webhook: { url: `http://${address}` } })).rejects.toThrow(
-    /^answered with 302: redirects are not followed$/,
+    /^the receiver responded with HTTP 302; redirects are not followed$/,
   );
   expect(other.received).toEqual([]);
   const failing = await server(500);
   await expect(tell({ webhook: { url: `http://${failing.address}` } })).rejects.toThrow(
-    /^answered with 500$/,
+    /^the receiver responded with HTTP 500$/,
   );
 });
 
@@ -162,8 +162,8 @@ test('a service of the cluster is found by the names that its tasks use', async 
   ]);
   const refused = (url: string, more: object) =>
     expect(tell({ webhook: { url } }, { objects, ...more })).rejects;
-  await refused('http://inbox:81', {}).toThrow('there is no service default/inbox with port 81');
-  await refused('http://inbox', { objects: [service] }).toThrow('has no task that is ready');
+  await refused('http://inbox:81', {}).toThrow('Service default/inbox with port 81 not found');
+  await refused('http://inbox', { objects: [service] }).toThrow('has no ready endpoints');
   await refused('http://inbox', { allowed: nothing }).toThrow('may not be called');
 });
 
@@ -294,7 +294,7 @@ test('mail has one subject, and nobody gets it whom only its text names', async 
   expect(head.filter((line) => /^bcc/i.test(line))).toEqual([]);
   expect(head).toContain('Message-ID: <an-id@example.com>');
   await expect(tell({ email: { to: ['ops@example.com'] } })).rejects.toThrow(
-    'there is no secret kube-system/gantry-mail',
+    'Secret kube-system/gantry-mail not found',
   );
 });
 

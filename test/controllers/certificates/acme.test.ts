@@ -90,7 +90,7 @@ exec curl -fsS --noproxy '*' -d "$body" ${authority.dnsUrl}/$path
       return ingress.metadata.annotations?.['gantry.dev/certificate-status']?.startsWith('until') && ingress;
     });
     expect(metadata.annotations?.['gantry.dev/certificate-status']).toMatch(
-      /^until \d{4}-\d\d-\d\d: shop-cert by 127\.0\.0\.1:\d+, renewed from /,
+      /^until \d{4}-\d\d-\d\d: shop-cert issued by 127\.0\.0\.1:\d+, renewal due /,
     );
     await vi.waitFor(async () => {
       const { items } = await plane.client.list(Event, { namespace });

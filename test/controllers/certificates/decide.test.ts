@@ -137,12 +137,12 @@ describe('where certificates come from', () => {
   it.each([
     [{}, 'data.directory must be the https URL'],
     [{ directory: 'http://acme.example' }, 'data.directory must be the https URL'],
-    [{ directory, email: 'a@b.example,c@d.example' }, 'data.email must be one'],
+    [{ directory, email: 'a@b.example,c@d.example' }, 'data.email must be a single'],
     [{ directory, 'agree-to-terms': 'yes' }, 'data.agree-to-terms must be'],
-    [{ directory, 'ca.crt': 'x' }, 'data.ca.crt must be a certificate'],
+    [{ directory, 'ca.crt': 'x' }, 'data.ca.crt must be a PEM-encoded certificate'],
     [{ directory, 'dns-program': '../../bin/sh' }, 'data.dns-program must be the file name'],
     [{ directory, challenge: 'tls-alpn-01' }, 'data.challenge must be'],
-    [{ directory, emial: 'a@b.example' }, 'data.emial means nothing'],
+    [{ directory, emial: 'a@b.example' }, 'data.emial is not a known key'],
   ])('%j is refused with its place', (data, problem) => {
     expect(read(data as Record<string, string>)).toMatchObject({ problem: expect.stringContaining(problem) });
   });

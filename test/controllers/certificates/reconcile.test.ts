@@ -62,7 +62,8 @@ test('without another authority, one of the cluster signs, whose certificate eve
     reason: 'Forbidden',
   });
   await vi.waitFor(
-    async () => expect(await statusOf('shop')).toMatch(/^until .*: shop-cert by the cluster's own authority/),
+    async () =>
+      expect(await statusOf('shop')).toMatch(/^until .*: shop-cert issued by the cluster's ingress CA/),
     patience,
   );
 
@@ -84,7 +85,7 @@ test('a Secret that a user has made stays as it is', async () => {
   plane.startControllers();
   await createIngress('shop', 'shop.example');
   await vi.waitFor(
-    async () => expect(await statusOf('shop')).toContain("shop-cert is not the cluster's"),
+    async () => expect(await statusOf('shop')).toContain('shop-cert is not managed by Gantry'),
     patience,
   );
   expect((await secret('shop-cert')).data).toEqual({ mine: Buffer.from('x').toString('base64') });
@@ -135,7 +136,7 @@ test('an authority that limits the rate is asked again when it says, also by con
   );
   const [event] = (await eventsOf('shop')).filter(({ reason }) => reason === 'CertificateFailed');
   expect(event?.message).toContain(words);
-  const triedAgain = Date.parse(/tried again at ([^,]+),/.exec(event?.message ?? '')?.[1] ?? '');
+  const triedAgain = Date.parse(/retrying at (\S+) \(/.exec(event?.message ?? '')?.[1] ?? '');
   expect(triedAgain - Date.parse(event?.lastTimestamp ?? '')).toBeGreaterThan(7_100_000);
   await plane.stopControllers();
   const body = { metadata: { annotations: { 'gantry.dev/certificate-status': null } } };

@@ -13,10 +13,18 @@ const decided = (rule: object) =>
 it.each<[object, string | undefined, string]>([
   [{ retry: { attempts: 2, codes: [503, 500, 503], backoff: '0s' } }, undefined, ':retry-2-500-503'],
   [{ retry: {} }, undefined, ':retry-3'],
-  [{ retry: { backoff: '100ms' } }, 'rule 0 tries again at once, without a backoff of "100ms"', ':retry-3'],
-  [{ retry: { codes: [429, 503, '500\n'] } }, 'after [429,"500\\n"], only after 401', ':retry-3-503'],
-  [{ retry: { attempts: 1000 } }, 'tries again 10 times, not 1000', ':retry-10'],
-  [{ retry: { attempts: '1\nx' } }, 'tries again 3 times', ':retry-3'],
+  [
+    { retry: { backoff: '100ms' } },
+    'rule 0 retries immediately, because retry.backoff ("100ms") is not supported',
+    ':retry-3',
+  ],
+  [
+    { retry: { codes: [429, 503, '500\n'] } },
+    'on status [429,"500\\n"]; the supported codes are 401',
+    ':retry-3-503',
+  ],
+  [{ retry: { attempts: 1000 } }, 'retries 10 times instead of the requested 1000', ':retry-10'],
+  [{ retry: { attempts: '1\nx' } }, 'retries 3 times', ':retry-3'],
   [{ retry: { atempts: 1 } }, 'unknown fields in retry: ["atempts"]', ':retry-3'],
   [
     { retry: { attempts: 1 }, timeouts: { request: '2s', backendRequest: '1s' } },
@@ -25,10 +33,10 @@ it.each<[object, string | undefined, string]>([
   ],
   [
     { retry: { attempts: 2 }, timeouts: { request: '2s', backendRequest: '1s' } },
-    'would not fit',
+    'could exceed timeouts.request',
     ':retry-2',
   ],
-  [{ sessionPersistence: { type: 'Cookie' } }, 'sessionPersistence is not supported', ''],
+  [{ sessionPersistence: { type: 'Cookie' } }, 'sessionPersistence, which is not supported', ''],
 ])('a rule with %j is served, and says what is passed over', (rule, words, ending) => {
   const { verdicts, routes } = decided(rule);
   const { conditions = [] } = parentStatus(verdicts[0]!, undefined, 0);

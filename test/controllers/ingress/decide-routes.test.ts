@@ -107,7 +107,7 @@ describe('of two Ingresses', () => {
     });
     expect(problemsOf(objects)).toEqual({
       'default/older': [],
-      'default/newer': ['shop.example/ is served for Ingress default/older, which is older'],
+      'default/newer': ['shop.example/ is already routed by the older Ingress default/older'],
     });
   });
 
@@ -202,11 +202,11 @@ describe('a backend', () => {
   });
 
   it.each([
-    ['is not there', {}, 'there is no Service web: requests get 503'],
+    ['is not there', {}, 'Service web not found: requests get 503'],
     [
       'lacks the port',
       { 'default/web': [service('web', [{ port: 81, name: 'x' }])] },
-      'Service web has no TCP port 80; it has 81 x: requests get 503',
+      'Service web has no TCP port 80 (available ports: 81 x): requests get 503',
     ],
     [
       'has no task',
@@ -313,7 +313,7 @@ describe('TLS', () => {
       secrets: { 'default/other': other },
     });
     expect(problemsOf(objects)['default/a']).toEqual([
-      'the certificate in Secret other is not for shop.example',
+      'the certificate in Secret other is not valid for host shop.example',
     ]);
   });
 });

@@ -50,7 +50,7 @@ it.each([
       const { items } = await client.list(Event, { namespace: 'default' });
       return items.length > (command ? 1 : 0) ? items.map(({ message }) => message).join() : undefined;
     });
-    expect(said.includes('the job kube-system/ingress is another')).toBe(command !== undefined);
+    expect(said.includes('kube-system/ingress is already used by another job')).toBe(command !== undefined);
     await client.delete(Ingress, metadata);
     for (let minute = 0; minute < 7; minute++) await clock.advance(60_000);
     expect((await client.get(Job, key)).spec.suspend).toBe(suspend);
@@ -87,7 +87,9 @@ it('an Ingress says that a network policy keeps proxies of other nodes from its 
       const { items } = await client.list(Event, { namespace: 'default' });
       return items.find(({ reason }) => reason === 'PolicyRefuses');
     });
-    expect(message).toContain('network policy default/wall keeps proxies from tasks of Service web');
+    expect(message).toContain(
+      'NetworkPolicy default/wall blocks the ingress proxies from reaching tasks of Service web',
+    );
     ingress[0]?.from.push({ ipBlock: { cidr: '10.0.0.2/32' } });
     const { task, policies, proxies } = {
       task: await client.get(Task, at('web-0')),

@@ -102,8 +102,8 @@ test('what is wrong is said in events, that the proxy does not start as well', a
       .filter(({ involvedObject }) => involvedObject.name === 'broken')
       .map((event) => event.message);
     expect(said.sort()).toEqual([
+      'Service web not found: requests get 503',
       `the ingress proxy is not running on every node; n1: ${message}`,
-      'there is no Service web: requests get 503',
     ]);
   }, patience);
 });

@@ -68,7 +68,7 @@ it('an Ingress shows what is wrong with it, until that is over', () => {
   const shown = having(changedAnnotations(having({}), { ...emptySummary(), problems }));
   expect(problemsCell(shown)).toBe('Conflict,ServiceNotFound');
   expect(shown.metadata.annotations?.['gantry.dev/problems']).toContain(
-    'is served for Ingress default/first',
+    'is already routed by the older Ingress default/first',
   );
   expect(changedAnnotations(shown, emptySummary())).toEqual({ 'gantry.dev/problems': null });
 });

@@ -137,7 +137,7 @@ it('the status of a service says that the pool is used up, until it has an addre
   for (const name of ['shop', 'blog']) await expose(name);
   const why = async (name: string): Promise<string | undefined> =>
     conditionOf((await cluster.client.get(Service, at(name))).status.conditions, pendingCondition)?.message;
-  for (const name of ['shop', 'blog']) expect(await cluster.until(() => why(name))).toContain('are taken');
+  for (const name of ['shop', 'blog']) expect(await cluster.until(() => why(name))).toContain('are in use');
   expect(await why('web')).toBeUndefined();
   await cluster.client.patch(Service, at('blog'), { type: 'merge', body: { spec: { type: 'NodePort' } } });
   await cluster.client.delete(Service, at('web'));

@@ -176,12 +176,15 @@ describe('the part of a node', () => {
 test.each([
   [{ clusterCidr: '10.64.0.0' }, /--cluster-cidr: .* is not a range/],
   [{ clusterCidr: '10.64.0.0/12,10.96.0.0/12' }, /--cluster-cidr: .* has two ranges of one family/],
-  [{ clusterCidr: 'fd00::/32' }, /--node-cidr-mask-size-ipv6: would make more than 65536 parts/],
-  [{ clusterCidr: 'fd00::/96' }, /--node-cidr-mask-size-ipv6: must be a whole number from 96/],
-  [{ nodeCidrMaskSize: '11' }, /--node-cidr-mask-size: must be a whole number from 12/],
+  [
+    { clusterCidr: 'fd00::/32' },
+    /--node-cidr-mask-size-ipv6: would split .* into more than 65536 node subnets/,
+  ],
+  [{ clusterCidr: 'fd00::/96' }, /--node-cidr-mask-size-ipv6: must be an integer between 96/],
+  [{ nodeCidrMaskSize: '11' }, /--node-cidr-mask-size: must be an integer between 12/],
   [{ nodeCidrMaskSize: '30' }, /to 29, not 30/],
   [{ nodeCidrMaskSize: 'x' }, /--node-cidr-mask-size/],
-  [{ clusterCidr: '10.0.0.0/8', nodeCidrMaskSize: '28' }, /more than 65536 parts/],
+  [{ clusterCidr: '10.0.0.0/8', nodeCidrMaskSize: '28' }, /more than 65536 node subnets/],
 ])('%j is refused by the name of the flag', (given, message) => {
   expect(() => readClusterRanges({ ...usualClusterRange, ...given })).toThrow(message);
 });

@@ -39,7 +39,10 @@ test('a page is good with the right status and text, also behind a redirect', as
   expect(await page('/', { text: 'on fire' })).toMatchObject({
     message: 'the response body does not contain "on fire"',
   });
-  expect(await page('/broken')).toMatchObject({ isGood: false, message: 'answered with 500' });
+  expect(await page('/broken')).toMatchObject({
+    isGood: false,
+    message: 'the target responded with HTTP 500',
+  });
 });
 
 test('each redirect is asked about, and followed only where it may lead', async () => {
@@ -118,5 +121,5 @@ test('a name is good with the right answer', async () => {
   });
   expect(await look('other.example', '10.0.0.9')).toMatchObject({ isGood: false });
   const long = await answerTo({ dns: { name: 'long.example', type: 'TXT', answer: 'v=spf1', server } });
-  expect(long.message).toMatch(/^…b+c+, not v=spf1$/);
+  expect(long.message).toMatch(/^…b+c+, expected v=spf1$/);
 });
