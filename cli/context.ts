@@ -50,11 +50,10 @@ export async function openSession(context: CommandContext, options: GlobalOption
   return sessionWith({ ...config, namespace }, context, cacheFile(context.env, config.server));
 }
 
-/** Without `discoveryFile`, the session asks the server what it has. */
-export async function sessionWith(
+async function sessionWith(
   config: ClusterConfig,
   context: Pick<CommandContext, 'io' | 'clock' | 'signal'>,
-  discoveryFile?: string,
+  discoveryFile: string,
 ): Promise<Session> {
   const [{ connect }, { Discovery }] = await Promise.all([
     import('../client/http-client.ts'),
@@ -73,6 +72,7 @@ export async function sessionWith(
     clientCertificate: config.clientCertificate,
     ...(config.context === undefined ? {} : { contextName: config.context }),
     namespace: config.namespace,
+    withWarningHandler: (onWarning) => client.withWarningHandler(onWarning),
     async openStream(path) {
       const { openStream } = await import('../client/transport/open-stream.ts');
       const { clock, signal } = context;

@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Node } from '../api/kinds/resources.ts';
 import type { ClusterConfig } from '../client/access/cluster-config.ts';
+import type { Client } from '../client/client.ts';
 import type { ChannelSocket } from '../client/transport/channel-socket.ts';
 import type { NodeRequest } from '../client/transport/node-request.ts';
 import type { ClusterAccess } from '../operations/objects/cluster-access.ts';
@@ -21,6 +22,8 @@ export interface Session extends ClusterAccess {
   clientCertificate?: string | undefined;
   /** Of the kubeconfig; absent inside a task. */
   contextName?: string;
+  /** Like `client`, but the server's warnings go to `onWarning` instead of standard error. */
+  withWarningHandler(onWarning: (text: string) => void): Client;
   /** Opens a stream to a running task; ends with `CommandContext.signal`. */
   openStream(path: string): Promise<ChannelSocket>;
   /** Asks a node's agent itself, as an administrator. */

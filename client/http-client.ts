@@ -195,6 +195,11 @@ export class HttpClient implements Client {
     }
   }
 
+  /** A client on the same connections that passes the server's warnings to `onWarning` instead. */
+  withWarningHandler(onWarning: (text: string) => void): HttpClient {
+    return new HttpClient({ transport: this.#transport, userAgent: this.#userAgent, onWarning });
+  }
+
   /** Closes the connections that are open. */
   close(): void {
     this.#transport.close();

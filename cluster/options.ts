@@ -1,7 +1,4 @@
 /** What `gantry up`, `down` and `status` take: the shape commander hands over. */
-
-import type { Client } from '../client/client.ts';
-import type { ChannelSocket } from '../client/transport/channel-socket.ts';
 import type { ApiServerOptions } from './api-server-settings.ts';
 
 export type { MesosFlags } from '../mesos/serve.ts';
@@ -37,43 +34,6 @@ export interface UpOptions extends ApiServerOptions {
   mesos?: boolean | string;
   /** Whether Prometheus and Alertmanager run as jobs. */
   monitoring?: boolean;
-}
-
-/** Who looks at the dashboard: all that its pages read and do is done with this person's rights. */
-export interface Viewer {
-  client: Client;
-  /** What happened to an object, such as `job/web`, or in the cluster. */
-  timeline: (about: About) => Promise<object>;
-  allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
-  /** `tell` gets what it prints. */
-  runAction: (
-    action: ActionRequest,
-    watcher: { tell: (text: string) => void; signal: AbortSignal },
-  ) => Promise<unknown>;
-  openShell: (place: ShellPlace) => Promise<ChannelSocket>;
-}
-
-export interface About {
-  target: string | undefined;
-  namespace: string | undefined;
-}
-
-export interface ShellPlace {
-  namespace: string;
-  task: string;
-  container: string;
-}
-
-/** What a button of the dashboard asks for. */
-export interface ActionRequest {
-  /** `restart`. */
-  action: string;
-  /** `job/web`. */
-  target: string;
-  namespace?: string;
-  replicas?: number;
-  /** Also end tasks that nothing would make anew. */
-  force?: boolean;
 }
 
 export interface DownOptions {

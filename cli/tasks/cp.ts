@@ -1,4 +1,5 @@
 /** `gantry cp`: files and directories to a task and back, as a tar archive through a command in its container. */
+
 import { lstat } from 'node:fs/promises';
 import { basename, join, posix, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -9,10 +10,11 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
+import { openExec } from '../../operations/tasks/open-exec.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { openExec, readOutput, sendInput } from './task-exec.ts';
+import { readOutput, sendInput } from './task-exec.ts';
 
 export interface CopyOptions {
   container?: string;

@@ -2,9 +2,10 @@
 
 import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
+import { openExec } from '../../operations/tasks/open-exec.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';
-import { handOver, openExec, readOutput, sendInput } from './task-exec.ts';
+import { handOver, readOutput, sendInput } from './task-exec.ts';
 
 export interface ExecOptions {
   container?: string;

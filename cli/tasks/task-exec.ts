@@ -1,28 +1,8 @@
-/** A command in a container of a task: opened, fed and read. What `exec`, `attach` and `cp` have in common. */
-import { Task } from '../../api/kinds/resources.ts';
+/** A command in a container of a task: fed and read. What `exec`, `attach` and `cp` have in common. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { channel, chunkBytes, encodeSize, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
-import { type ExecRequest, execQuery } from '../../api/meta/streams/stream-requests.ts';
-import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Terminal } from '../../lib/terminal/terminal.ts';
-import type { Session } from '../session.ts';
-
-export interface ExecTarget {
-  task: string;
-  container: string | undefined;
-}
-
-/** Throws what the server says when the task, the container or the right to it is not there. */
-export function openExec(
-  { openStream, namespace }: Session,
-  { task, container }: ExecTarget,
-  request: ExecRequest,
-): Promise<ChannelSocket> {
-  const query = execQuery(request);
-  if (container !== undefined) query.set('container', container);
-  return openStream(`${objectPath(Task, { namespace, name: task }, 'exec')}?${query}`);
-}
 
 /** Hands every piece of output to `take`, and resolves with the command's exit code. */
 export async function readOutput(

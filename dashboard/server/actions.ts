@@ -1,78 +1,120 @@
-/**
- * What the dashboard's buttons do: the commands of this program, with their own checks and words, as the user who opened the
- * dashboard.
- */
+/** The actions behind the dashboard's buttons: the permission that each needs, and the operation that it calls. */
 import { type KindNames, names } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { CommandContext, CommandFunction } from '../../cli/command.ts';
-import { deleteObjects } from '../../cli/commands/delete.ts';
-import { undo } from '../../cli/history/history.ts';
-import { rolloutPromote, rolloutRestart } from '../../cli/jobs/rollout.ts';
-import { scale } from '../../cli/jobs/scale.ts';
-import { cordon, uncordon } from '../../cli/nodes/cordon.ts';
-import { drain } from '../../cli/nodes/drain.ts';
-import { exitCodes, failureText } from '../../cli/output/failure.ts';
-import type { ActionRequest } from '../../cluster/options.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { undoChange, undoMessage } from '../../operations/history/undo.ts';
+import { promoteJob, promotionMessage, restartWorkload } from '../../operations/jobs/rollout.ts';
+import { scaleObject } from '../../operations/jobs/scale.ts';
+import { cordonMessage, setUnschedulable } from '../../operations/nodes/cordon.ts';
+import { type DrainEvent, drainNode } from '../../operations/nodes/drain.ts';
+import { drainEventMessages, drainedMessage } from '../../operations/nodes/drain-messages.ts';
+import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
+import { deleteObject } from '../../operations/objects/delete.ts';
+import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
+import { type ActionRequest, invalid } from './read-action.ts';
+
+/** Receives lines for the page while an action runs. */
+export interface ActionObserver {
+  onProgress: (line: string) => void;
+  onWarning: (line: string) => void;
+}
+
+export interface ActionContext extends ClusterAccess, ActionObserver {
+  clock: Clock;
+  /** Aborts when the server shuts down, not when the viewer disconnects. */
+  signal: AbortSignal;
+}
 
 interface Action {
   kind: Pick<KindNames, 'group' | 'plural'>;
   verb: string;
   subresource?: string;
-  /** Absent: it has a page of its own. */
-  run?: (
-    context: CommandContext,
-    target: string,
-    choices: Pick<ActionRequest, 'replicas' | 'force'>,
-  ) => Promise<number>;
+  /** Returns the line that reports success. Absent for an action that has its own page. */
+  run?: (context: ActionContext, object: Located, request: ActionRequest) => Promise<string>;
 }
 
-const plain =
-  (command: CommandFunction): NonNullable<Action['run']> =>
-  (context, target) =>
-    command(context, [target], {} as never);
+/** A drain continues without its viewer, so one that a disruption budget blocks has to end by itself. */
+export const drainTimeoutMs = 3_600_000;
 
-const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
+/** By type and name. `web/action-texts.ts` has the label of each button. */
+export const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
   job: {
-    restart: { kind: names.Job, verb: 'patch', run: plain(rolloutRestart) },
-    scale: {
+    restart: { kind: names.Job, verb: 'patch', run: restart },
+    scale: { kind: names.Job, verb: 'patch', subresource: 'scale', run: scale },
+    promote: {
       kind: names.Job,
       verb: 'patch',
-      subresource: 'scale',
-      run: (context, target, { replicas }) => scale(context, [target], { replicas: String(replicas) }),
+      run: async ({ client }, { key }) => promotionMessage(await promoteJob(client, key)),
     },
-    promote: { kind: names.Job, verb: 'patch', run: plain(rolloutPromote) },
-    undo: { kind: names.Job, verb: 'update', run: plain(undo) },
-    delete: {
+    undo: {
       kind: names.Job,
-      verb: 'delete',
-      run: (context, target) => deleteObjects(context, [target], { wait: false }),
+      verb: 'update',
+      run: async ({ client }, job) => undoMessage(job, await undoChange(client, job)),
     },
+    delete: { kind: names.Job, verb: 'delete', run: remove },
   },
   task: {
     shell: { kind: names.Task, verb: 'create', subresource: 'exec' },
-    delete: {
-      kind: names.Task,
-      verb: 'delete',
-      run: (context, target) => deleteObjects(context, [target], { wait: false }),
-    },
+    delete: { kind: names.Task, verb: 'delete', run: remove },
   },
   node: {
-    cordon: { kind: names.Node, verb: 'patch', run: plain(cordon) },
-    uncordon: { kind: names.Node, verb: 'patch', run: plain(uncordon) },
-    drain: {
+    cordon: {
       kind: names.Node,
       verb: 'patch',
-      run: (context, target, { force }) => drain(context, [target], force ? { force } : {}),
+      run: async ({ client }, { key }) => cordonMessage(await setUnschedulable(client, key.name, true)),
     },
+    uncordon: {
+      kind: names.Node,
+      verb: 'patch',
+      run: async ({ client }, { key }) => cordonMessage(await setUnschedulable(client, key.name, false)),
+    },
+    drain: { kind: names.Node, verb: 'patch', run: drain },
   },
 };
 
-/** Those that the user may do to it, as the API server says. */
+async function restart(
+  { client, clock }: ActionContext,
+  job: Located,
+  { target }: ActionRequest,
+): Promise<string> {
+  await restartWorkload(client, job, clock.now());
+  return `${target} restarted`;
+}
+
+async function scale(
+  { client }: ActionContext,
+  job: Located,
+  { target, replicas }: ActionRequest,
+): Promise<string> {
+  if (replicas === undefined) throw invalid('replicas', 'want a whole number, 0 or more');
+  await scaleObject(client, job, { replicas });
+  return `${target} scaled`;
+}
+
+async function remove(
+  { client }: ActionContext,
+  object: Located,
+  { target }: ActionRequest,
+): Promise<string> {
+  await deleteObject(client, object);
+  return `${target} deleted`;
+}
+
+async function drain(context: ActionContext, { key }: Located, { force }: ActionRequest): Promise<string> {
+  const onEvent = (event: DrainEvent): void => {
+    const { lines, isWarning } = drainEventMessages(event);
+    for (const line of lines) (isWarning ? context.onWarning : context.onProgress)(line);
+  };
+  const request = { node: key.name, force, timeoutMs: drainTimeoutMs };
+  return drainedMessage(await drainNode({ ...context, onEvent }, request));
+}
+
+/** The actions that the API server authorizes the user to take on the target. */
 export async function allowedActions(
-  context: CommandContext,
+  client: Client,
   { target, namespace }: { target: string; namespace: string | undefined },
 ): Promise<string[]> {
-  const { client } = await context.session();
   const [type = '', name = ''] = target.split('/');
   const allowed = Object.entries(actionsOf(type)).map(async ([action, { kind, verb, subresource }]) => {
     const attributes = {
@@ -96,33 +138,18 @@ export async function allowedActions(
   return (await Promise.all(allowed)).flat();
 }
 
-/** Resolves with the command's exit code; `tell` gets what it prints. */
-export async function runAction(
-  context: CommandContext,
-  { action, target, namespace, ...choices }: ActionRequest,
-  { tell, signal }: { tell: (text: string) => void; signal: AbortSignal },
-): Promise<number> {
-  const [type = '', name = '', ...rest] = target.split('/');
+/** Returns the line that reports success. Throws ApiError. */
+export async function runAction(context: ActionContext, request: ActionRequest): Promise<string> {
+  const { action, target, namespace = context.namespace } = request;
+  const [type = ''] = target.split('/');
   const { run } = actionsOf(type)[action] ?? {};
-  if (!run || name === '' || rest.length > 0)
+  if (!run)
     throw new ApiError(
       'BadRequest',
       `there is no action ${JSON.stringify(action)} for ${JSON.stringify(target)}`,
     );
-  const session = await context.session();
-  const io = { out: tell, err: tell, isTerminal: false, colours: false };
-  const own: CommandContext = {
-    ...context,
-    io,
-    signal,
-    session: async () => ({ ...session, namespace: namespace ?? session.namespace }),
-  };
-  try {
-    return await run(own, target, choices);
-  } catch (error) {
-    tell(`error: ${failureText(error)}\n`);
-    return exitCodes.failed;
-  }
+  const [object] = await namedObjects([target], { ...context, namespace });
+  return run(context, object!, request);
 }
 
 function actionsOf(type: string): Readonly<Record<string, Action>> {

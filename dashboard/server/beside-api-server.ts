@@ -1,19 +1,19 @@
 /** The dashboard that an API server shows at `/ui`: for everybody with a token, and without credentials of its own (docs/design/0047). */
+
 import { rm } from 'node:fs/promises';
-import { PassThrough } from 'node:stream';
-import { commandContext, sessionWith } from '../../cli/context.ts';
+import { gantryVersion, ofThisBuild } from '../../api/kinds/version.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { providersOf } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
-import type { Viewer } from '../../cluster/options.ts';
+import { openStream } from '../../client/transport/open-stream.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { processTerminal } from '../../lib/terminal/terminal.ts';
+import { Discovery } from '../../operations/objects/discovery.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
 import { TokenDoor } from './token-door.ts';
-import { viewerIn } from './viewer.ts';
+import { createViewer, type Viewer, type ViewerConnection } from './viewer.ts';
 
 export interface BesideOptions {
   /** `https://host:port` of the API server. */
@@ -59,22 +59,14 @@ async function askOnce<T>(config: ClusterConfig, ask: (client: Client) => Promis
   }
 }
 
-/** Its commands see nothing of this machine: no environment, no kubeconfig, no terminal. */
-function viewerWith(config: ClusterConfig, { signal, clock }: BesideOptions): Promise<Viewer> {
-  const nothing = new PassThrough().end();
-  const context = commandContext(
-    {
-      signal,
-      clock,
-      env: {},
-      io: { out: () => {}, err: () => {}, isTerminal: false, colours: false },
-      stdin: async () => Buffer.alloc(0),
-      terminal: processTerminal({ stdin: nothing, stdout: nothing, stderr: nothing }),
-      endsWithin: () => {},
-      localCluster: () => import('../../cluster/commands.ts'),
-      connect: (own) => sessionWith(config, own),
-    },
-    {},
-  );
-  return viewerIn({ ...context, kubeconfigFiles: [] });
+function viewerWith(config: ClusterConfig, { signal, clock }: BesideOptions): Viewer {
+  const client = connect(config, { userAgent: `gantry/${ofThisBuild(`v${gantryVersion}`)}` });
+  const connection: ViewerConnection = {
+    client,
+    discovery: new Discovery(client, clock),
+    namespace: config.namespace,
+    withWarningHandler: (onWarning) => client.withWarningHandler(onWarning),
+    openStream: (path) => openStream(config, path, { clock, signal }),
+  };
+  return createViewer(connection, { clock, signal });
 }

@@ -8,10 +8,11 @@ import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { type HttpServer, listenOn } from '../../client/transport/http-server.ts';
-import type { Output, Viewer } from '../../cluster/options.ts';
 import { systemClock } from '../../lib/clock.ts';
+import type { Output } from '../../lib/terminal/output.ts';
 import type { Door } from './door.ts';
 import { dashboardServer } from './routes.ts';
+import type { Viewer } from './viewer.ts';
 
 export interface DashboardOptions extends Viewer {
   /** 0: any free one. */
@@ -26,7 +27,7 @@ const address = '127.0.0.1';
 /** Serves until the signal aborts. */
 export async function dashboard(
   { port: wanted, files, signal, ...viewer }: DashboardOptions,
-  output: Output,
+  output: Pick<Output, 'out' | 'err'>,
 ): Promise<number> {
   const secret = randomBytes(24).toString('base64url');
   const server = dashboardServer({ door: doorFor(viewer, secret), files, signal, clock: systemClock });

@@ -1,6 +1,6 @@
 /** Who gets into the dashboard, and as whom. There are two: that of `gantry dashboard`, and that beside an API server. */
 import type { IncomingMessage } from 'node:http';
-import type { Viewer } from '../../cluster/options.ts';
+import type { Viewer } from './viewer.ts';
 
 export interface Door {
   /** Where its pages are, as browsers say it. Throws ApiError Forbidden for a request that is meant for somebody else. */

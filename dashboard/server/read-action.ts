@@ -1,6 +1,16 @@
-/** What the dashboard's buttons send, checked before any command sees it. */
+/** Parses and validates the request that a button of the dashboard sends. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { ActionRequest } from '../../cluster/options.ts';
+
+export interface ActionRequest {
+  /** For example `restart`. */
+  action: string;
+  /** For example `job/web`. */
+  target: string;
+  namespace?: string;
+  replicas?: number;
+  /** Also evict tasks that no controller would recreate. */
+  force?: boolean;
+}
 
 export const mostActionBytes = 10_000;
 

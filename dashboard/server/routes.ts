@@ -5,9 +5,9 @@
  *   GET /, /main.js, /main.css   the pages, for everybody
  *   GET /api…, /apis…            what they read, as the API server answers
  *   GET /timeline?target=job/web&namespace=…   what `gantry timeline` says of the last day
- *   GET /why/<namespace>/<task> | /why/<namespace>/job/<job>   what `gantry why -o json` says
+ *   GET /why/<namespace>/<task> | /why/<namespace>/job/<job>   what `gantry why -o json` says, and `warnings`
  *   GET /actions?target=job/web&namespace=…    the names of what the viewer may do to it
- *   POST /actions                              an ActionRequest; answers with what the command prints, as it comes
+ *   POST /actions                              an ActionRequest; see action-response.ts for the response
  *   a WebSocket to /shell/<namespace>/<task>/<container>
  *
  * Whoever asks for more than the pages needs a key, as a bearer token. Whose it is, the door says.
@@ -16,7 +16,7 @@
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { PassThrough, Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -29,14 +29,15 @@ import {
   onUpgrade,
   queryOf,
 } from '../../client/transport/http-server.ts';
-import type { About, Viewer } from '../../cluster/options.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { explain } from '../../operations/why/explain.ts';
 import { explanationJson } from '../../operations/why/explanation-json.ts';
+import { actionResponse } from './action-response.ts';
 import { type Door, keyOf } from './door.ts';
 import { mostActionBytes, readAction } from './read-action.ts';
 import { SharedAnswers } from './shared-answers.ts';
 import { acceptShell } from './shell.ts';
+import type { About, Viewer } from './viewer.ts';
 
 export interface DashboardSetting {
   door: Door;
@@ -178,7 +179,9 @@ function serveQuestions(
   const serveWhy = (path: string, { kind }: { kind: string }) =>
     serve<Record<'namespace' | 'name', string>>(path, async ({ params: { namespace, name } }, { client }) => {
       const object = { kind, name, text: `${kind.toLowerCase()}/${name}` };
-      return explanationJson(await explain(object, { client, clock, namespace, onWarning: () => {} }));
+      const warnings: string[] = [];
+      const onWarning = (message: string): void => void warnings.push(message);
+      return explanationJson(await explain(object, { client, clock, namespace, onWarning }), warnings);
     });
   serveWhy('/why/:namespace/:name', Task);
   serveWhy('/why/:namespace/job/:name', Job);
@@ -197,20 +200,8 @@ function serveActions(server: HttpServer, door: Door): void {
   server.post<{ Body: string | undefined }>('/actions', async (request, reply) => {
     const { runAction } = await door.viewerOf(keyOf(request));
     const action = readAction(request.body ?? '');
-    const printed = new PassThrough();
-    // Not before it says something: what cannot be done has a status of its own.
-    const begin = (): void => {
-      if (!reply.sent) reply.type('text/plain; charset=utf-8').send(printed);
-    };
-    await runAction(action, {
-      signal: endOf(reply),
-      tell: (text) => {
-        begin();
-        printed.write(text);
-      },
-    });
-    begin();
-    printed.end();
+    const body = await actionResponse((observer) => runAction(action, observer));
+    return reply.type('text/plain; charset=utf-8').send(body);
   });
 }
 

@@ -8,9 +8,9 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
-import type { ShellPlace } from '../../cluster/options.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Door } from './door.ts';
+import type { ShellPlace } from './viewer.ts';
 
 const protocol = 'gantry.shell';
 const path = /^\/shell\/([\w.-]+)\/([\w.-]+)\/([\w.-]+)$/;

@@ -4,9 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Viewer } from '../../cluster/options.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Admitted, Door } from './door.ts';
+import type { Viewer } from './viewer.ts';
 
 interface Known {
   viewer: Admitted;

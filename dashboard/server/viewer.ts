@@ -1,12 +1,41 @@
-/** What the dashboard reads and does for one person: by the commands of this program, in that person's session. */
-
-import type { CommandContext } from '../../cli/command.ts';
-import { openExec } from '../../cli/tasks/task-exec.ts';
-import type { Viewer } from '../../cluster/options.ts';
-import { allowedActions, runAction } from './actions.ts';
+/** A user of the dashboard. Everything that the pages read and do uses this user's permissions. */
+import type { Client } from '../../client/client.ts';
+import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
+import { openExec } from '../../operations/tasks/open-exec.ts';
+import { type ActionObserver, allowedActions, runAction } from './actions.ts';
 import { happeningsOf } from './happenings.ts';
+import type { ActionRequest } from './read-action.ts';
 
-/** The best that the container has. */
+export interface Viewer {
+  client: Client;
+  /** What happened to an object, such as `job/web`, or in the cluster. */
+  timeline: (about: About) => Promise<object>;
+  allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
+  /** Returns the line that reports success. */
+  runAction: (action: ActionRequest, observer: ActionObserver) => Promise<string>;
+  openShell: (place: ShellPlace) => Promise<ChannelSocket>;
+}
+
+export interface About {
+  target: string | undefined;
+  namespace: string | undefined;
+}
+
+export interface ShellPlace {
+  namespace: string;
+  task: string;
+  container: string;
+}
+
+/** A connection to the cluster with the viewer's credentials. */
+export interface ViewerConnection extends ClusterAccess {
+  withWarningHandler: (onWarning: (text: string) => void) => Client;
+  openStream: (path: string) => Promise<ChannelSocket>;
+}
+
+/** Runs bash if the container has it, and sh otherwise. */
 const shell = {
   command: ['sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'],
   stdin: true,
@@ -16,15 +45,20 @@ const shell = {
 };
 const dayMs = 86_400_000;
 
-export async function viewerIn(context: CommandContext): Promise<Viewer> {
-  const session = await context.session();
-  const { clock, signal } = context;
+/** `signal` aborts when the server shuts down. */
+export function createViewer(
+  connection: ViewerConnection,
+  { clock, signal }: { clock: Clock; signal: AbortSignal },
+): Viewer {
   return {
-    client: session.client,
-    timeline: (about) => happeningsOf(session, { ...about, from: clock.now() - dayMs }, signal),
-    allowedActions: (about) => allowedActions(context, about),
+    client: connection.client,
+    timeline: (about) => happeningsOf(connection, { ...about, from: clock.now() - dayMs }, signal),
+    allowedActions: (about) => allowedActions(connection.client, about),
     openShell: ({ namespace, task, container }) =>
-      openExec({ ...session, namespace }, { task, container }, shell),
-    runAction: (action, watcher) => runAction(context, action, watcher),
+      openExec({ ...connection, namespace }, { task, container }, shell),
+    runAction(action, observer) {
+      const client = connection.withWarningHandler((text) => observer.onWarning(`Warning: ${text}`));
+      return runAction({ ...connection, ...observer, client, clock, signal }, action);
+    },
   };
 }

@@ -1,5 +1,6 @@
 /** Buttons for what the user may do to an object. Each first says what it will do, as the command line would. */
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { actionTexts } from './action-texts.ts';
 import { askForText } from './ask.ts';
 import { usePolled } from './polled.ts';
 
@@ -15,60 +16,21 @@ interface ActionsProps {
   shells?: readonly string[];
 }
 
-/** By type and action: the button, what happens, and the command that does the same. */
-const words: Readonly<
-  Record<string, Readonly<Record<string, { button: string; text: string; command: string }>>>
-> = {
-  job: {
-    restart: {
-      button: 'Restart',
-      text: 'Replaces its tasks by new ones, as an update does.',
-      command: 'rollout restart',
-    },
-    scale: { button: 'Scale', text: 'Changes how many tasks it keeps running.', command: 'scale' },
-    promote: {
-      button: 'Promote',
-      text: 'Lets the update go on that its first tasks have tried out.',
-      command: 'rollout promote',
-    },
-    undo: { button: 'Undo', text: 'Takes its last change back.', command: 'undo' },
-    delete: {
-      button: 'Delete',
-      text: 'Ends its tasks and deletes it. Undo brings it back within 30 days.',
-      command: 'delete',
-    },
-  },
-  task: {
-    delete: {
-      button: 'Delete',
-      text: 'Ends the task. If it belongs to a job, the job makes another.',
-      command: 'delete',
-    },
-  },
-  node: {
-    cordon: { button: 'Cordon', text: 'No new tasks come to it; those that run stay.', command: 'cordon' },
-    uncordon: { button: 'Uncordon', text: 'New tasks may come to it again.', command: 'uncordon' },
-    drain: {
-      button: 'Drain',
-      text: 'No new tasks come to it, and those on it move to other nodes, as far as disruption budgets allow.',
-      command: 'drain',
-    },
-  },
-};
-
 export function Actions({ target, namespace, replicas, without = [], shells = [] }: ActionsProps) {
   const query = new URLSearchParams({ target, ...(namespace ? { namespace } : {}) });
   const allowed = usePolled<string[]>(`/actions?${query}`, { everyMs: 60_000 });
   const [asked, ask] = useState<string>();
   const [type = ''] = target.split('/');
-  const shown = (allowed.data ?? []).filter((action) => words[type]?.[action] && !without.includes(action));
+  const shown = (allowed.data ?? []).filter(
+    (action) => actionTexts[type]?.[action] && !without.includes(action),
+  );
   const open = allowed.data?.includes('shell') ? shells : [];
   if (shown.length + open.length === 0) return null;
   return (
     <p class="choices">
       {shown.map((action) => (
         <button key={action} type="button" onClick={() => ask(action)}>
-          {words[type]![action]!.button}
+          {actionTexts[type]![action]!.button}
         </button>
       ))}
       {open.map((container) => (
@@ -110,7 +72,9 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
     return () => leaving.abort();
   }, [leaving]);
   const [type = ''] = target.split('/');
-  const { button, text, command } = words[type]![action]!;
+  const { button, text, command } = actionTexts[type]![action]!;
+  // A drain that fails after its response has begun ends the text with an error line.
+  const [, progress, failure] = /^(.*?)((?<=^|\n)error: .*)?$/s.exec(said ?? '') ?? [];
   const flags = [
     ...(action === 'scale' ? [`--replicas ${count}`] : []),
     ...(force ? ['--force'] : []),
@@ -159,7 +123,18 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
       <p>
         <code>{['gantry', command, target, ...flags].join(' ')}</code>
       </p>
-      {said !== undefined && <pre role="status">{said || '…'}</pre>}
+      {(progress || isBusy) && <pre role="status">{progress || '…'}</pre>}
+      {failure && (
+        <pre role="alert" class="error">
+          {failure}
+        </pre>
+      )}
+      {isBusy && action === 'drain' && (
+        <p class="quiet">
+          The drain continues for up to an hour if you close this dialog or the page. Uncordoning the node
+          does not stop it.
+        </p>
+      )}
       <p class="choices">
         {said === undefined && (
           <button type="button" onClick={() => void act()}>
@@ -167,7 +142,7 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
           </button>
         )}
         <button type="button" onClick={() => dialog.current?.close()}>
-          {said === undefined ? 'Cancel' : isBusy ? 'Close, and stop waiting' : 'Close'}
+          {said === undefined ? 'Cancel' : 'Close'}
         </button>
       </p>
     </dialog>

@@ -5,6 +5,8 @@ import { Answer } from './parts.tsx';
 import { usePolled } from './polled.ts';
 
 interface Answered {
+  /** Why the explanation may be incomplete. */
+  warnings?: string[];
   message?: string;
   /** Where nothing else is said. */
   explanation?: Explanation;
@@ -32,7 +34,7 @@ export function Why({ path }: { path: string }) {
     <section class="why">
       <h2>Why does it wait?</h2>
       <Answer of={usePolled<Answered>(path, { everyMs })}>
-        {({ message, explanation, ideas = [], counterfactuals = [] }) => (
+        {({ message, explanation, ideas = [], counterfactuals = [], warnings = [] }) => (
           <>
             <p>{message ?? explanation?.message}</p>
             {explanation && !message && <Refusals of={explanation} />}
@@ -45,6 +47,9 @@ export function Why({ path }: { path: string }) {
                 <li key={text}>{`${text}: on ${node}`}</li>
               ))}
             </ul>
+            {warnings.map((warning) => (
+              <p key={warning} class="Warning">{`Warning: ${warning}`}</p>
+            ))}
           </>
         )}
       </Answer>

@@ -1,3 +1,4 @@
+/** One-line summaries of who changed an object and what changed, as history, timeline and undo show them. */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { changeLine, changesBetween } from '../objects/object-changes.ts';
 import type { Edit } from './recorded-versions.ts';

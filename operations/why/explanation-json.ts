@@ -2,11 +2,13 @@
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Explanation } from './explain.ts';
 
-export function explanationJson(explanation: Explanation): string {
+/** `warnings` is for callers that have no other way to report them. The field is left out if there are none. */
+export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
   // Assumptions are functions. The text beside them describes the same change.
   const withoutAssumptions = (key: string, value: unknown): unknown =>
     key === 'assumptions' ? undefined : value;
-  return `${JSON.stringify(fieldsOf(explanation), withoutAssumptions, 4)}\n`;
+  const fields = { ...fieldsOf(explanation), ...(warnings.length > 0 ? { warnings } : {}) };
+  return `${JSON.stringify(fields, withoutAssumptions, 4)}\n`;
 }
 
 function fieldsOf(explanation: Explanation): object {

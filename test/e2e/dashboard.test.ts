@@ -127,6 +127,20 @@ it('shows the tasks of a framework', async () => {
   expect(errors).toEqual([]);
 });
 
+it('shows the error of an action that fails', async () => {
+  await page.getByRole('link', { name: 'Jobs' }).click();
+  await page.getByRole('link', { name: 'default/stays' }).click();
+  await page.getByRole('button', { name: 'Undo' }).click();
+  const question = page.getByRole('dialog', { name: 'Undo job/stays' });
+  await question.getByRole('button', { name: 'Undo' }).click();
+  await question
+    .getByRole('alert')
+    .getByText(/^error: .*job\/stays/)
+    .waitFor();
+  await question.getByRole('button', { name: 'Close' }).click();
+  expect(errors.splice(0)).toEqual([expect.stringContaining('409')]);
+});
+
 it('asks before it does what the command line would do', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/greeter' }).click();

@@ -149,7 +149,10 @@ test('who loses a right sees no more of it after half a minute', async () => {
 test('buttons act as who presses them, and only from its own pages', async () => {
   const body = { action: 'scale', target: 'job/shop', namespace: 'team-a', replicas: 3 };
   expect((await ask('/actions', tokens.editor, { body, origin: 'https://evil.example' })).status).toBe(403);
-  expect((await ask('/actions', tokens.stranger, { body })).body).toMatch(/^error: .*team-a:stranger/);
+  expect(await ask('/actions', tokens.stranger, { body })).toMatchObject({
+    status: 403,
+    body: expect.stringContaining('team-a:stranger'),
+  });
   const replicas = async () => JSON.parse((await api.request({ path: `${jobs}/shop` })).body).spec.replicas;
   expect(await replicas()).toBe(1);
   expect((await ask('/actions', tokens.editor, { body })).body).toContain('scaled');

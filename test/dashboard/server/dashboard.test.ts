@@ -9,8 +9,8 @@ import { Job, Lease, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { masterLease } from '../../../client/framework/master-address.ts';
-import type { ActionRequest } from '../../../cluster/options.ts';
 import { dashboard } from '../../../dashboard/server/dashboard.ts';
+import type { ActionRequest } from '../../../dashboard/server/read-action.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -33,9 +33,9 @@ beforeAll(async () => {
     timeline: async (about: object) => [about],
     allowedActions: async () => ['restart'],
     openShell: ({ task }: { task: string }) => Promise.reject(new Error(`no shell in ${task}`)),
-    runAction: async (action: ActionRequest, { tell }: { tell: (text: string) => void }) => {
+    runAction: async (action: ActionRequest) => {
       if (action.action === 'explode') throw new ApiError('BadRequest', 'there is no action "explode"');
-      tell(JSON.stringify(action));
+      return JSON.stringify(action);
     },
   };
   served = dashboard(options, { out: (text) => void (printed += text), err: () => {} });
@@ -183,7 +183,7 @@ test('its own pages alone may act, and only in a form that is checked', async ()
   const act = (headers: Record<string, string>, body: unknown = action) =>
     ask('/actions', headers, { method: 'POST', body: JSON.stringify(body) });
   const own = { ...withKey(), ...type, origin };
-  expect(await act(own)).toMatchObject({ status: 200, body: JSON.stringify(action) });
+  expect(await act(own)).toMatchObject({ status: 200, body: `${JSON.stringify(action)}\n` });
   expect((await act({ ...type, origin })).status).toBe(401);
   expect((await act({ ...withKey(), ...type })).status).toBe(403);
   expect((await act({ ...own, origin: 'http://evil.example' })).status).toBe(403);

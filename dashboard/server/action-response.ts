@@ -1,0 +1,39 @@
+/**
+ * The response to `POST /actions`: lines of plain text, sent as the action produces them.
+ *
+ * The status is held back until the action ends or first reports progress, so a failure up to then gets a 4xx or 5xx
+ * response. Only a drain reports progress. If it fails afterwards, the text ends with a line that starts with `error: `.
+ */
+import { PassThrough, type Readable } from 'node:stream';
+import { ApiError, asApiError } from '../../api/meta/api-error.ts';
+import type { ActionObserver } from './actions.ts';
+
+/** Rejects if the action fails before it reports progress. The action continues if the returned stream is destroyed. */
+export async function actionResponse(run: (observer: ActionObserver) => Promise<string>): Promise<Readable> {
+  const body = new PassThrough();
+  const write = (line: string): void => {
+    if (!body.destroyed) body.write(`${line}\n`);
+  };
+  await new Promise<void>((begin, reject) => {
+    const warnings: string[] = [];
+    const observer: ActionObserver = {
+      onProgress(line) {
+        write(line);
+        begin();
+      },
+      onWarning(line) {
+        write(line);
+        warnings.push(line);
+      },
+    };
+    void run(observer)
+      .then(observer.onProgress, (error: unknown) => {
+        const { reason, message, details } = asApiError(error);
+        // The viewer gets the line if the response has begun, and the rejection otherwise.
+        write(`error: ${message}`);
+        reject(new ApiError(reason, [message, ...warnings].join('\n'), details, error));
+      })
+      .finally(() => body.end());
+  });
+  return body;
+}

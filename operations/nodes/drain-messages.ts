@@ -1,0 +1,46 @@
+/** Describes the progress and result of a drain, in the same words for the CLI and the dashboard. */
+import type { DrainTroubles } from '../plan/loss-plan.ts';
+import { cordonMessage } from './cordon.ts';
+import type { DrainEvent, DrainResult } from './drain.ts';
+
+export interface DrainMessages {
+  lines: string[];
+  /** The lines report problems, not progress. */
+  isWarning?: true;
+}
+
+const namedAtMost = 10;
+
+export function drainEventMessages(event: DrainEvent): DrainMessages {
+  switch (event.type) {
+    case 'cordoned':
+      return { lines: [cordonMessage(event.result)] };
+    case 'evicted':
+      return { lines: [`${event.task} evicted (${event.band})`] };
+    case 'deleted':
+      return { lines: [`${event.task} deleted, for want of time (${event.band})`] };
+    case 'replacing':
+      return { lines: [`${event.task} leaves when its stand-in is ready (${event.band})`] };
+    case 'blocked':
+      return { lines: [`${event.task} waits: ${event.reason}`], isWarning: true };
+    case 'forecast':
+      return { lines: forecastLines(event.troubles), isWarning: true };
+    case 'warning':
+      return { lines: [`warning: ${event.message}`], isWarning: true };
+  }
+}
+
+function forecastLines({ homeless, gaps }: DrainTroubles): string[] {
+  const [moreTasks, moreJobs] = [homeless.length - namedAtMost, gaps.length - namedAtMost];
+  return [
+    ...homeless.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
+    ...(moreTasks > 0 ? [`${moreTasks} more tasks fit on no other node`] : []),
+    ...gaps.slice(0, namedAtMost),
+    ...(moreJobs > 0 ? [`so do ${moreJobs} more jobs`] : []),
+  ];
+}
+
+export function drainedMessage({ node, remaining }: DrainResult): string {
+  const rest = remaining.length > 0 ? `, but for what every node has: ${remaining.join(', ')}` : '';
+  return `node/${node} drained${rest}`;
+}

@@ -1,0 +1,247 @@
+/**
+ * Drains a node: cordons it and evicts its tasks, one priority band at a time, lowest first.
+ *
+ * Evictions respect disruption budgets and are retried until they are granted. A service that may surge gets a replacement
+ * task elsewhere before its task ends. A deadline is divided among the bands; tasks that remain when their band's share ends
+ * are deleted regardless of their budgets. Tasks of PerNode jobs stay, because they serve the node itself.
+ */
+import { Job, Node, Task } from '../../api/kinds/resources.ts';
+import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { Client, DeleteParameters } from '../../client/client.ts';
+import { evictTask } from '../../client/evict-task.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { sleep } from '../../lib/clock.ts';
+import { type DrainTroubles, drainTroubles } from '../plan/loss-plan.ts';
+import { type CordonResult, setUnschedulable } from './cordon.ts';
+import { standInTrouble } from './stand-ins.ts';
+
+export interface DrainRequest {
+  node: string;
+  /** Also evict tasks that no controller would recreate. */
+  force?: boolean | undefined;
+  /** The time from the start by which all tasks must have ended. Default: none. */
+  deadlineMs?: number;
+  /** The time after which the drain fails. Default: none. */
+  timeoutMs?: number;
+}
+
+export type DrainEvent =
+  | { type: 'cordoned'; result: CordonResult }
+  /** What the drain is expected to disrupt, before the first eviction. */
+  | { type: 'forecast'; troubles: DrainTroubles }
+  | { type: 'warning'; message: string }
+  /** `deleted`: no time was left for an eviction. `replacing`: the task ends when its replacement is ready. */
+  | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
+  | { type: 'blocked'; task: string; reason: string };
+
+export interface DrainContext {
+  client: Client;
+  clock: Clock;
+  /** Stops the drain. The node stays cordoned. */
+  signal: AbortSignal;
+  onEvent: (event: DrainEvent) => void;
+}
+
+export interface DrainResult {
+  node: string;
+  /** The tasks of PerNode jobs that still run there, as `namespace/name`. */
+  remaining: string[];
+}
+
+const pauseMs = 500;
+const askAgainMs = 10_000;
+/** How long tasks that were deleted at the deadline may take to disappear. */
+const lateMs = 10_000;
+
+/** Throws ApiError Conflict, before it changes anything, if a task needs `force`; and Timeout if tasks remain. */
+export async function drainNode(
+  context: DrainContext,
+  {
+    node: name,
+    force,
+    deadlineMs = Number.POSITIVE_INFINITY,
+    timeoutMs = Number.POSITIVE_INFINITY,
+  }: DrainRequest,
+): Promise<DrainResult> {
+  const { client, onEvent } = context;
+  await client.get(Node, { name });
+  const tasks = await tasksOn(client, name);
+  if (!force) refuseBareTasks(tasks);
+  onEvent({ type: 'cordoned', result: await setUnschedulable(client, name, true) });
+  const staying = await perNodeJobs(client);
+  const troubles = await drainTroubles(client, name, (message) => onEvent({ type: 'warning', message }));
+  onEvent({ type: 'forecast', troubles });
+  await new Drain(context, {
+    name,
+    staying,
+    deadlineMs,
+    timeoutMs: Math.min(timeoutMs, deadlineMs + lateMs),
+  }).run();
+  const remaining = tasks.filter(
+    (task) => staying.has(jobOf(task)) && task.metadata.deletionTimestamp === undefined,
+  );
+  return { node: name, remaining: remaining.map(nameOf) };
+}
+
+function refuseBareTasks(tasks: readonly Task[]): void {
+  const bare = tasks.filter(
+    ({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller),
+  );
+  if (bare.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `nothing would make these tasks anew: ${bare.map(nameOf).join(', ')}; --force ends them too`,
+  );
+}
+
+async function tasksOn(client: Client, node: string): Promise<Task[]> {
+  const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${node}` });
+  return items.filter(({ status }) => !isTerminal(status.phase));
+}
+
+async function perNodeJobs(client: Client): Promise<Set<string>> {
+  const { items } = await client.list(Job, { fieldSelector: 'spec.type=PerNode' });
+  return new Set(items.map(keyOf));
+}
+
+const jobOf = ({ metadata, spec }: Task): string => `${metadata.namespace}/${spec.job}`;
+const nameOf = ({ metadata }: Task): string => `${metadata.namespace}/${metadata.name}`;
+const uidOf = ({ metadata }: Task): string => metadata.uid ?? '';
+
+interface DrainedNode {
+  name: string;
+  /** Keys of jobs whose tasks are left alone. */
+  staying: ReadonlySet<string>;
+  /** From the start; Infinity: none. */
+  deadlineMs: number;
+  timeoutMs: number;
+}
+
+class Drain {
+  readonly #context: DrainContext;
+  readonly #node: DrainedNode;
+  readonly #startMs: number;
+  /** Uids of tasks that were told to end. */
+  readonly #told = new Set<string>();
+  /** By uid of tasks that leave when their stand-ins are ready: when they were last asked to. */
+  readonly #leaving = new Map<string, number>();
+  /** Uids of tasks nobody waits for any more: their band had its time. */
+  readonly #late = new Set<string>();
+  #refusals = new Map<string, string>();
+  #band = { name: '', startMs: 0, endMs: 0 };
+
+  constructor(context: DrainContext, node: DrainedNode) {
+    this.#context = context;
+    this.#node = node;
+    this.#startMs = context.clock.monotonicMs();
+  }
+
+  /** Throws ApiError Timeout, naming who is left and why. */
+  async run(): Promise<void> {
+    const { clock, signal } = this.#context;
+    for (;;) {
+      const all = await tasksOn(this.#context.client, this.#node.name);
+      const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
+      if (tasks.length === 0) return;
+      if (signal.aborted || this.#passedMs() >= this.#node.timeoutMs) throw this.#timeout(tasks);
+      await this.#turn(tasks.filter((task) => !this.#late.has(uidOf(task))));
+      await sleep(clock, pauseMs, signal);
+    }
+  }
+
+  async #turn(waiting: readonly Task[]): Promise<void> {
+    const next = firstToGo(waiting, ({ spec }) => spec.priority ?? 0);
+    if (!next) return;
+    const nowMs = this.#passedMs();
+    if (next.band !== this.#band.name) {
+      const leftMs = Math.max(0, this.#node.deadlineMs - nowMs);
+      this.#band = { name: next.band, startMs: nowMs, endMs: nowMs + leftMs * next.share };
+    }
+    for (const task of next.tasks) {
+      if (!this.#told.has(uidOf(task)) && this.#isTurnOf(task)) await this.#tell(task);
+      if (nowMs >= this.#band.endMs) this.#late.add(uidOf(task));
+    }
+  }
+
+  /** One that leaves is asked again from time to time: its move may have been given up. */
+  #isTurnOf(task: Task): boolean {
+    const askedMs = this.#leaving.get(uidOf(task));
+    if (askedMs !== undefined && task.metadata.deletionTimestamp !== undefined) return false;
+    return askedMs === undefined || this.#passedMs() - askedMs >= askAgainMs || this.#isUrgent(task);
+  }
+
+  /** A task is told early enough to have its own grace, or half of what its band has. */
+  #isUrgent({ spec }: Task): boolean {
+    const { startMs, endMs } = this.#band;
+    const ownMs = spec.terminationGracePeriodSeconds * 1000;
+    return endMs - this.#passedMs() <= Math.min(ownMs, (endMs - startMs) / 2);
+  }
+
+  /** Asks for the eviction, or, when there is no time left to ask, deletes. */
+  async #tell(task: Task): Promise<void> {
+    const leftMs = this.#band.endMs - this.#passedMs();
+    const ownMs = task.spec.terminationGracePeriodSeconds * 1000;
+    const isUrgent = this.#isUrgent(task);
+    const graceSeconds = Math.max(1, Math.floor(Math.min(ownMs, leftMs) / 1000));
+    const options = { gracePeriodSeconds: graceSeconds, preconditions: { uid: uidOf(task) } };
+    try {
+      if (isUrgent) await this.#context.client.delete(Task, task.metadata, options);
+      else if ((await this.#evict(task, options)) === 'leaving') return await this.#follow(task);
+      this.#told.add(uidOf(task));
+      this.#context.onEvent({
+        type: isUrgent ? 'deleted' : 'evicted',
+        task: nameOf(task),
+        band: this.#band.name,
+      });
+    } catch (error) {
+      // Gone, or another of its name: then it is not on the node any more.
+      if (hasReason(error, 'NotFound', 'Conflict')) return;
+      if (!hasReason(error, 'TooManyRequests')) throw error;
+      this.#refused(task, error.message);
+    }
+  }
+
+  #evict(task: Task, options: DeleteParameters): Promise<'ending' | 'leaving'> {
+    const reason = `node ${this.#node.name} is drained`;
+    return evictTask(this.#context.client, task, { ...options, reason });
+  }
+
+  /** Says once that the task leaves, and once what is wrong with its stand-in. */
+  async #follow(task: Task): Promise<void> {
+    const uid = uidOf(task);
+    const isNew = !this.#leaving.has(uid);
+    this.#leaving.set(uid, this.#passedMs());
+    if (isNew) {
+      this.#context.onEvent({ type: 'replacing', task: nameOf(task), band: this.#band.name });
+      return;
+    }
+    const trouble = await standInTrouble(this.#context.client, task);
+    if (trouble !== undefined) this.#refused(task, trouble);
+  }
+
+  #refused(task: Task, why: string): void {
+    const isNew = !this.#refusals.has(uidOf(task));
+    this.#refusals.set(uidOf(task), why);
+    if (isNew) this.#context.onEvent({ type: 'blocked', task: nameOf(task), reason: why });
+  }
+
+  #passedMs(): number {
+    return this.#context.clock.monotonicMs() - this.#startMs;
+  }
+
+  #timeout(tasks: readonly Task[]): ApiError {
+    const left = tasks.map((task) => {
+      const refusal = this.#refusals.get(uidOf(task));
+      return refusal && !this.#told.has(uidOf(task)) ? `${nameOf(task)} (${refusal})` : nameOf(task);
+    });
+    const { signal } = this.#context;
+    const what = signal.aborted ? 'interrupted' : 'the time is over';
+    return new ApiError(
+      'Timeout',
+      `${what}; node ${this.#node.name} takes no new tasks, and still has ${left.join(', ')}`,
+    );
+  }
+}

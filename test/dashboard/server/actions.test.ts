@@ -1,0 +1,227 @@
+/** The dashboard's buttons against an in-process API server: effects, statuses, warnings, and the lifetime of a drain. */
+
+import { once } from 'node:events';
+import { type IncomingMessage, request, type ServerResponse } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { defaultScheduler, systemNamespace } from '../../../api/kinds/names.ts';
+import { Job, Lease, Node, Task } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { type HttpServer, listenOn } from '../../../client/transport/http-server.ts';
+import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { actionResponse } from '../../../dashboard/server/action-response.ts';
+import { actions, drainTimeoutMs } from '../../../dashboard/server/actions.ts';
+import type { ActionRequest } from '../../../dashboard/server/read-action.ts';
+import { dashboardServer } from '../../../dashboard/server/routes.ts';
+import { createViewer } from '../../../dashboard/server/viewer.ts';
+import { actionTexts } from '../../../dashboard/web/action-texts.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { Discovery } from '../../../operations/objects/discovery.ts';
+import { leaseNameOf, profileAnnotation } from '../../../scheduler/scheduler.ts';
+
+const origin = 'http://dashboard.test';
+const web = { namespace: 'default', name: 'web' };
+const drain = { action: 'drain', target: 'node/n1' };
+
+let cluster: TestCluster;
+let server: HttpServer;
+let port: number;
+let shutdown: AbortController;
+/** Lets a test reach the drain's timeout without running every poll before it. */
+let skippedMs: number;
+
+beforeEach(async () => {
+  cluster = await testCluster();
+  shutdown = new AbortController();
+  skippedMs = 0;
+  const clock: Clock = {
+    now: () => cluster.clock.now(),
+    monotonicMs: () => cluster.clock.monotonicMs() + skippedMs,
+    after: (delayMs, callback) => cluster.clock.after(delayMs, callback),
+  };
+  const lifetime = { clock, signal: shutdown.signal };
+  const viewerOf = async (id: string) => {
+    const client = cluster.clientAs(
+      id === 'admin' ? adminUser : { name: id, groups: ['system:authenticated'] },
+    );
+    const connection = {
+      client,
+      discovery: new Discovery(client, clock),
+      namespace: 'default',
+      withWarningHandler: client.withWarningHandler.bind(client),
+      openStream: () => Promise.reject(new Error('no streams here')),
+    };
+    return { ...createViewer(connection, lifetime), id };
+  };
+  const door = { originOf: () => origin, requireKey: () => {}, viewerOf };
+  server = dashboardServer({ door, files: '', ...lifetime });
+  port = await listenOn(server, { host: '127.0.0.1', port: 0 });
+  await cluster.client.create(Node, { metadata: { name: 'n1' } });
+});
+afterEach(async () => {
+  shutdown.abort();
+  await server.close();
+  await cluster.stop();
+});
+
+/** Resolves when the response begins. */
+function send(path: string, user: string, body?: ActionRequest): Promise<IncomingMessage> {
+  const headers = { authorization: `Bearer ${user}`, origin, 'content-type': 'application/json' };
+  return new Promise((resolve, reject) => {
+    request({ host: '127.0.0.1', port, path, headers, method: body ? 'POST' : 'GET' }, resolve)
+      .on('error', reject)
+      .end(body && JSON.stringify(body));
+  });
+}
+
+async function act(action: ActionRequest, user = 'admin'): Promise<[number | undefined, string]> {
+  const response = await send('/actions', user, action);
+  const body = await text(response);
+  return [response.statusCode, response.statusCode === 200 ? body : JSON.parse(body).message];
+}
+
+function createJob(image = 'web'): Promise<Job> {
+  const template = { spec: { containers: [{ name: 'main', image }] } };
+  const spec = { type: 'Service' as const, replicas: 1, disruption: { maxUnavailable: 0 }, template };
+  return cluster.client.create(Job, { metadata: web, spec });
+}
+
+/** Runs a task on n1. If it belongs to `job`, the job's disruption budget blocks its eviction. */
+async function runTask(name: string, job?: Job): Promise<void> {
+  const { client } = cluster;
+  const key = { namespace: 'default', name };
+  const ownerReferences = job
+    ? [
+        {
+          apiVersion: job.apiVersion,
+          kind: job.kind,
+          name: 'web',
+          uid: job.metadata.uid ?? '',
+          controller: true,
+        },
+      ]
+    : [];
+  const spec = {
+    containers: [{ name: 'main', image: 'web' }],
+    ...(job && { job: 'web', index: 0, attempt: 0 }),
+  };
+  await client.create(Task, { metadata: { ...key, ownerReferences }, spec });
+  await client.commit({ mode: 'AllOrNothing', binds: [{ ...key, node: 'n1' }] });
+  const task = await client.get(Task, key);
+  const conditions = [{ type: 'Ready', status: 'True' as const, lastTransitionTime: '2030-01-01T00:00:00Z' }];
+  await client.updateStatus(Task, { ...task, status: { ...task.status, phase: 'Running', conditions } });
+}
+
+const isCordoned = async () => (await cluster.client.get(Node, { name: 'n1' })).spec.unschedulable === true;
+
+test('the page has a text for each action that the server runs, and for no other', () => {
+  const runnable = Object.entries(actions).flatMap(([type, ofType]) =>
+    Object.entries(ofType).flatMap(([name, { run }]) => (run ? [`${name} ${type}`] : [])),
+  );
+  const described = Object.entries(actionTexts).flatMap(([type, ofType]) =>
+    Object.keys(ofType).map((name) => `${name} ${type}`),
+  );
+  expect(described.sort()).toEqual(runnable.sort());
+});
+
+test('actions change the cluster and report it in the words of the CLI', async () => {
+  await createJob();
+  const target = 'job/web';
+  expect(await act({ action: 'scale', target, replicas: 3 })).toEqual([200, 'job/web scaled\n']);
+  expect(await act({ action: 'undo', target })).toEqual([
+    200,
+    'job/web changed back: spec.replicas: 3 → 1\n',
+  ]);
+  expect(await act({ action: 'restart', target })).toEqual([200, 'job/web restarted\n']);
+  expect(JSON.stringify((await cluster.client.get(Job, web)).spec.template)).toContain('restartedAt');
+  expect(await act({ action: 'delete', target })).toEqual([200, 'job/web deleted\n']);
+  expect((await cluster.client.list(Job)).items).toEqual([]);
+  expect(await act({ action: 'cordon', target: 'node/n1' })).toEqual([200, 'node/n1 cordoned\n']);
+  expect(await isCordoned()).toBe(true);
+  expect(await act({ action: 'uncordon', target: 'node/n1' })).toEqual([200, 'node/n1 uncordoned\n']);
+  expect(await isCordoned()).toBe(false);
+});
+
+test('a failed action has the status of its error', async () => {
+  await createJob();
+  await runTask('bare');
+  const restart = { action: 'restart', target: 'job/web' };
+  expect(await act({ ...restart, action: 'scale' })).toEqual([400, expect.stringContaining('replicas')]);
+  expect(await act({ ...restart, action: 'constructor' })).toEqual([
+    400,
+    expect.stringContaining('no action'),
+  ]);
+  expect(await act(restart, 'stranger')).toEqual([403, expect.stringContaining('stranger')]);
+  expect(await act({ ...restart, namespace: 'other' })).toEqual([404, expect.stringContaining('web')]);
+  expect(await act(drain)).toEqual([409, expect.stringContaining('default/bare')]);
+  expect(await isCordoned()).toBe(false);
+});
+
+test("the API server's warnings reach the viewer", async () => {
+  await createJob('<placeholder>');
+  const body = { spec: { template: { spec: { containers: [{ name: 'main', image: 'web' }] } } } };
+  await cluster.client.patch(Job, web, { type: 'merge', body });
+  expect(await act({ action: 'undo', target: 'job/web' })).toEqual([
+    200,
+    expect.stringMatching(/^Warning: .*<placeholder>.*\njob\/web changed back/),
+  ]);
+});
+
+test('the warnings of an explanation reach the viewer', async () => {
+  const annotations = { [profileAnnotation]: JSON.stringify({ plugins: 'custom' }) };
+  const metadata = { namespace: systemNamespace, name: leaseNameOf(defaultScheduler), annotations };
+  await cluster.client.create(Lease, { metadata, spec: {} });
+  await cluster.client.create(Task, {
+    metadata: web,
+    spec: { containers: [{ name: 'main', image: 'web' }] },
+  });
+  expect(JSON.parse(await text(await send('/why/default/web', 'admin')))).toMatchObject({
+    task: 'default/web',
+    warnings: [expect.stringContaining('custom')],
+  });
+});
+
+test('an error includes the warnings that came before it', async () => {
+  const response = actionResponse(async ({ onWarning }) => {
+    onWarning('Warning: deprecated');
+    throw new ApiError('Conflict', 'changed');
+  });
+  await expect(response).rejects.toMatchObject({ status: 409, message: 'changed\nWarning: deprecated' });
+});
+
+test('a drain continues after its viewer disconnects', async () => {
+  await runTask('web-0-0', await createJob());
+  const received = once(server.server, 'request');
+  const response = await send('/actions', 'admin', drain);
+  const [, reply] = (await received) as [IncomingMessage, ServerResponse];
+  response.destroy();
+  await once(reply, 'close');
+  await cluster.clock.advance(2000);
+  const isEvicted = async () =>
+    (await cluster.client.get(Task, { ...web, name: 'web-0-0' })).metadata.deletionTimestamp !== undefined;
+  expect(await isEvicted()).toBe(false);
+  await cluster.client.patch(Job, web, {
+    type: 'merge',
+    body: { spec: { disruption: { maxUnavailable: 1 } } },
+  });
+  await cluster.clock.advance(2000);
+  expect(await isEvicted()).toBe(true);
+});
+
+test('a blocked drain reports why, and ends with an error line at its timeout', async () => {
+  await runTask('web-0-0', await createJob());
+  const response = await send('/actions', 'admin', drain);
+  await cluster.clock.advance(2000);
+  skippedMs = drainTimeoutMs;
+  await cluster.clock.advance(2000);
+  expect(await text(response)).toMatch(
+    /^node\/n1 cordoned\n.*Cannot evict web-0-0.*\nerror: [^\n]*default\/web-0-0[^\n]*\n$/s,
+  );
+});
+
+test('a drain stops when the server shuts down', async () => {
+  await runTask('web-0-0', await createJob());
+  const response = await send('/actions', 'admin', drain);
+  shutdown.abort();
+  expect(await text(response)).toMatch(/^error: interrupted/m);
+});
