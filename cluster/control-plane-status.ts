@@ -18,8 +18,8 @@ import type { Client } from '../client/client.ts';
 import { masterLease } from '../client/framework/master-address.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { formatTable } from '../lib/terminal/table.ts';
 import type { Output } from './options.ts';
-import { printColumns } from './output.ts';
 
 const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 
@@ -41,9 +41,12 @@ export async function showControlPlane(client: Client, clock: Clock, output: Out
   ]);
   const rows = [...general.slice(0, 1), ...servers, ...general.slice(1)];
   const marked = rows.map((row) => [row.part, stateOf(row), row.words]);
-  printColumns(
-    [['CONTROL PLANE', 'STATE', ''], ...marked, ...warnings.map((text) => ['', 'warning', text])],
-    output,
+  output.out(
+    formatTable([
+      ['CONTROL PLANE', 'STATE', ''],
+      ...marked,
+      ...warnings.map((text) => ['', 'warning', text]),
+    ]),
   );
   return rows.every(({ isWell }) => isWell);
 }

@@ -1,4 +1,6 @@
 /** Rows of text in columns, the first row being the heads. */
+
+import { formatTable } from '../lib/terminal/table.ts';
 import type { Output } from './options.ts';
 
 export function printColumns(rows: readonly (readonly string[])[], output: Output): void {

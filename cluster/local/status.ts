@@ -8,10 +8,10 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect as connectWith } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { Output } from '../options.ts';
-import { printColumns } from '../output.ts';
 import { readParts } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 
@@ -66,7 +66,7 @@ async function showParts(home: ClusterHome, record: ClusterRecord, output: Outpu
   const { apiPort, store, simulated = 0 } = record;
   const nodes = `${record.nodes.length + simulated} nodes${simulated > 0 ? ` (${simulated} simulated)` : ''}`;
   output.out(`cluster ${home.name}: https://127.0.0.1:${apiPort}, ${store}, ${nodes}\n\n`);
-  printColumns(rows, output);
+  output.out(formatTable(rows));
   const { scheduler } = parts;
   if (record.schedulerMetricsPort !== undefined && scheduler && isAlive(scheduler))
     output.out(
