@@ -9,6 +9,7 @@ import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError, type Status } from '../api/meta/api-error.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
 import { systemClock } from '../lib/clock.ts';
+import { readAll } from '../lib/read-all.ts';
 import type { ClusterConfig } from './access/cluster-config.ts';
 import type {
   BindResult,
@@ -188,7 +189,7 @@ export class HttpClient implements Client {
         headers,
         ...(signal && { signal }),
       });
-      if (answer.status >= 300) throw errorOf({ ...answer, body: await gathered(answer.chunks) });
+      if (answer.status >= 300) throw errorOf({ ...answer, body: await readAll(answer.chunks) });
       yield* answer.chunks;
     } catch (error) {
       if (!signal?.aborted) throw error;
@@ -318,10 +319,4 @@ const warningText = /299 \S+ "((?:[^"\\]|\\.)*)"/g;
 function warningsOf({ headers }: TransportHead): string[] {
   const lines = [headers['warning'] ?? []].flat().join(', ');
   return [...lines.matchAll(warningText)].map(([, text = '']) => text.replace(/\\(.)/g, '$1'));
-}
-
-async function gathered(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
-  const all: Buffer[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return Buffer.concat(all);
 }

@@ -4,11 +4,12 @@
  * Whoever asks for more than the pages needs the key in the printed address, as a bearer token. It is after the `#`, and no
  * cookie: browsers send cookies to every port of this machine, and so to other users' servers.
  */
-import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { type HttpServer, listenOn } from '../../client/transport/http-server.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { isSameSecret } from '../../lib/same-secret.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import type { Door } from './door.ts';
 import { dashboardServer } from './routes.ts';
@@ -46,16 +47,11 @@ function doorFor(viewer: Viewer, secret: string): Door {
       return `http://${host}`;
     },
     requireKey(key) {
-      if (!isSame(key, secret))
+      if (!isSameSecret(key, secret))
         throw new ApiError('Unauthorized', 'open the address that gantry dashboard has printed');
     },
     viewerOf: async () => ({ ...viewer, id: 'caller' }),
   };
-}
-
-function isSame(given: string, secret: string): boolean {
-  const [left, right] = [Buffer.from(given), Buffer.from(secret)];
-  return left.length === right.length && timingSafeEqual(left, right);
 }
 
 async function listen(server: HttpServer, port: number): Promise<number> {
