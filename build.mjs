@@ -45,6 +45,16 @@ const entries = {
   'cluster/testing': 'cluster/testing/index.ts',
 };
 
+/** Keeps rxjs external in gantry/rx, whose users apply the operators of their own installation to its Observables. */
+const sharedRxjs = {
+  name: 'shared-rxjs',
+  setup(build) {
+    build.onResolve({ filter: /^rxjs$/ }, ({ importer }) =>
+      importer.endsWith('/client/rx.ts') ? { path: 'rxjs', external: true } : undefined,
+    );
+  },
+};
+
 /** Files of earlier builds that stay in dist/chunks: about ten builds. */
 const maximumOldChunks = 1000;
 
@@ -167,8 +177,10 @@ async function buildAll(digest) {
       mainFields: ['module', 'main'],
       sourcemap: true,
       define: { GANTRY_BUILD: JSON.stringify(digest) },
-      // Native code and packages that read files beside themselves stay where they are; so does rxjs, whose
-      // operators the users of gantry/rx import themselves.
+      // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
+      alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
+      plugins: [sharedRxjs],
+      // Native code and packages that read files beside themselves stay where they are.
       external: [
         'classic-level',
         'esbuild',
@@ -178,7 +190,6 @@ async function buildAll(digest) {
         'pino',
         'fast-check',
         'vitest',
-        'rxjs',
         // Large, and only for servers whose routes have schemas.
         '@fastify/ajv-compiler',
         '@fastify/fast-json-stringify-compiler',

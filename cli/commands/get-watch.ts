@@ -1,21 +1,13 @@
-/**
- * `gantry get -w`: what is there, then every change as one more row (or object). Goes on after the server
- * ends the stream; after a version too old to go on from, lists again and shows what differs.
- */
-import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { sleep } from '../../lib/clock.ts';
+/** `gantry get --watch`: prints the current objects, then one more row (or object) for each change. */
+import { skip } from 'rxjs';
 import { TableWriter } from '../../lib/terminal/table.ts';
+import type { Query, RowEvent, TableColumn } from '../../operations/objects/table-source.ts';
+import { forEachInOrder } from '../../operations/watch/streams.ts';
+import { tableChanges } from '../../operations/watch/table-changes.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, printObjects } from '../output/output-format.ts';
-import {
-  fetchTable,
-  type Query,
-  type RowEvent,
-  type TableColumn,
-  watchTable,
-} from '../output/table-source.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 import type { Session } from '../session.ts';
 
@@ -25,77 +17,21 @@ interface WatchCall {
   options: GetOptions;
 }
 
-const retryMs = 1000;
-
 /** Resolves when `context.signal` aborts; rejects when the first list fails, or anything fails for good. */
 export async function watchObjects(
   context: CommandContext,
   session: Session,
   call: WatchCall,
 ): Promise<number> {
-  const { signal, clock, io } = context;
-  const turn: WatchTurn = {
-    session,
-    query: { ...call.query, wholeObjects: call.format.type !== 'table' },
-    show: presenter(context, call),
-    seen: new Map(),
-    listed: false,
-    complained: false,
-    silentList: call.options.watchOnly === true,
-  };
-  while (!signal.aborted) {
-    try {
-      await listAndWatch(turn, signal);
-    } catch (error) {
-      if (signal.aborted) break;
-      if (!turn.listed || !isTransient(error)) throw error;
-      if (!turn.complained && error.reason !== 'Expired') io.err(`Warning: ${error.message}; trying again\n`);
-      turn.complained = true;
-    }
-    await sleep(clock, retryMs, signal);
-  }
+  const query = { ...call.query, wholeObjects: call.format.type !== 'table' };
+  const show = presenter(context, call);
+  const changes = tableChanges({ ...context, client: session.client }, query);
+  await forEachInOrder(changes.pipe(skip(call.options.watchOnly ? 1 : 0)), async (change) => {
+    if (change.type === 'rows') await show(change.events);
+    else if (change.error.reason !== 'Expired')
+      context.io.err(`Warning: ${change.error.message}; trying again\n`);
+  });
   return exitCodes.ok;
-}
-
-interface WatchTurn {
-  session: Session;
-  query: Query;
-  show: Show;
-  /** Version last shown, by uid. */
-  seen: Map<string, string>;
-  /** Whether a list has succeeded. */
-  listed: boolean;
-  /** Whether this outage was told. */
-  complained: boolean;
-  /** --watch-only: the first list is not shown. */
-  silentList: boolean;
-}
-
-async function listAndWatch(turn: WatchTurn, signal: AbortSignal): Promise<void> {
-  const { session, query, show, seen } = turn;
-  const table = await fetchTable(session, query);
-  const news = table.rows
-    .map((row): RowEvent => ({ type: 'ADDED', columns: table.columns, row }))
-    .filter((event) => isNews(event, seen));
-  if (turn.listed || !turn.silentList) await show(news);
-  turn.listed = true;
-  turn.complained = false;
-  for await (const event of watchTable(session, query, { resourceVersion: table.resourceVersion, signal })) {
-    if (isNews(event, seen)) await show([event]);
-  }
-}
-
-function isTransient(error: unknown): error is ApiError {
-  return hasReason(error, 'Expired', 'Gone', 'ServiceUnavailable', 'Timeout', 'InternalError');
-}
-
-/** Whether the row is not as it was last shown. */
-function isNews({ type, row: { object } }: RowEvent, seen: Map<string, string>): boolean {
-  const { uid = object.metadata.name, resourceVersion = '' } = object.metadata;
-  if (type === 'DELETED') return seen.delete(uid);
-  if (seen.get(uid) === resourceVersion) return false;
-  seen.set(uid, resourceVersion);
-  return true;
 }
 
 type Show = (events: readonly RowEvent[]) => Promise<void>;

@@ -5,13 +5,13 @@ import { TableWriter } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownType } from '../../operations/objects/resource-names.ts';
+import { fetchTable, type Query, type Table } from '../../operations/objects/table-source.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { sortRows } from '../output/row-order.ts';
-import { fetchTable, type Query, type Table } from '../output/table-source.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 import type { Session } from '../session.ts';
 

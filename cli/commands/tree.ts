@@ -9,9 +9,9 @@ import { formatTable, header } from '../../lib/terminal/table.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import { namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
+import { fetchTable, type Query, type TableRow } from '../../operations/objects/table-source.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
-import { fetchTable, type Query, type TableRow } from '../output/table-source.ts';
 import type { Session } from '../session.ts';
 
 /** Of one owner; more are counted. */

@@ -2,9 +2,9 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
-import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
+import { firstMatch } from '../../operations/watch/object-states.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
@@ -47,21 +47,16 @@ async function waitForOne({ context, session, target, condition, deadlineMs }: W
   // A name that never was is a mistake, not something to wait for.
   if (!condition.mayBeAbsent) await session.client.get(resource, key);
   let existed = false;
-  await waitForObject(
-    session.client,
-    target,
-    (object) => {
+  await firstMatch({ client: session.client, clock, signal }, target, {
+    predicate: (object) => {
       if (object === undefined && existed && !condition.mayBeAbsent)
         throw new ApiError('NotFound', `${shown} was deleted while waiting for ${condition.text}`);
       existed ||= object !== undefined;
       return condition.holds(object);
     },
-    {
-      clock,
-      signal,
-      timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()),
-      waitingFor: `${condition.text} of ${shown}`,
-    },
-  );
-  io.out(`${shown} ${condition.met}\n`);
+    timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()),
+    waitingFor: `${condition.text} of ${shown}`,
+  }).forEach(() => {
+    io.out(`${shown} ${condition.met}\n`);
+  });
 }

@@ -2,8 +2,8 @@
 import { age } from '../../lib/terminal/age.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { header } from '../../lib/terminal/table.ts';
+import type { TableColumn, TableRow } from '../../operations/objects/table-source.ts';
 import { valueText } from './jsonpath.ts';
-import type { TableColumn, TableRow } from './table-source.ts';
 
 export interface ViewOptions {
   wide: boolean;

@@ -1,7 +1,5 @@
 /** Showing one container's log: waiting for its start, naming its task in front of each line. */
-import { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
 import {
   hasStarted,
@@ -9,6 +7,7 @@ import {
   type LogSource,
   logLines,
   wasPassedOver,
+  whenStarted,
 } from '../../operations/watch/task-logs.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
@@ -29,7 +28,7 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
   try {
     const waits = !hasStarted(source);
     if (oneOfMany && (wasPassedOver(source) || (waits && !query.follow))) return exitCodes.ok;
-    const started = waits && query.follow ? await whenStarted(view, source) : source;
+    const started = waits && query.follow ? await announceAndWait(view, source) : source;
     for await (const line of logLines(session, started, query, context.signal)) printer.print(started, line);
     return exitCodes.ok;
   } catch (error) {
@@ -38,21 +37,12 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
 }
 
 /** Following a task that does not run yet: says so, and waits. */
-async function whenStarted({ context, session, oneOfMany }: LogView, source: LogSource): Promise<LogSource> {
+function announceAndWait({ context, session, oneOfMany }: LogView, source: LogSource): Promise<LogSource> {
   const { metadata, status } = source.task;
   const why = whyNotRunning(status);
   if (!oneOfMany)
     context.io.err(`waiting for ${metadata.name} to start (${status.phase}${why ? `: ${why}` : ''})\n`);
-  const { waitForObject } = await import('../../operations/objects/object-wait.ts');
-  const started = (task: Task | undefined): boolean => {
-    if (task === undefined) throw new ApiError('NotFound', `task ${metadata.name} is gone`);
-    return hasStarted({ ...source, task });
-  };
-  const options = { clock: context.clock, signal: context.signal, timeoutMs: Infinity };
-  const waitingFor = `${metadata.name} to start`;
-  const target = { resource: Task, key: metadata };
-  const task = await waitForObject(session.client, target, started, { ...options, waitingFor });
-  return task === undefined ? source : { ...source, task };
+  return whenStarted({ ...context, client: session.client }, source);
 }
 
 const prefixColours: readonly Colour[] = ['cyan', 'green', 'yellow', 'magenta', 'blue', 'red'];

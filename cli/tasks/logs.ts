@@ -4,7 +4,6 @@
  */
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
@@ -13,11 +12,10 @@ import { checkName } from '../../operations/objects/target.ts';
 import { byName, isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
 import { type LogQuery, logSources } from '../../operations/watch/task-logs.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { exitCodes } from '../output/failure.ts';
+import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { endedTasks } from './ended-tasks.ts';
 import { LinePrinter, showLog } from './log-view.ts';
-import { taskArrivals } from './task-arrivals.ts';
 
 export interface LogsOptions {
   follow?: boolean;
@@ -186,54 +184,30 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   return code;
 }
 
-/** New tasks join in. Ends when the job is over and everything of it was shown. */
+/** Imports the stream on first use, so that `gantry logs` without `--follow` does not load RxJS. */
 async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter): Promise<number> {
-  const { session, context } = call;
-  const over = new AbortController();
-  const signal = AbortSignal.any([context.signal, over.signal]);
-  let open = 0;
-  let finished = false;
-  const closeWhenOver = (): void => {
-    if (finished && open === 0) over.abort();
-  };
-  const show = async (task: Task): Promise<number> => {
-    open++;
-    const code = await showAll(call, task, printer);
-    open--;
-    closeWhenOver();
-    return code;
-  };
-  if (scope.job !== undefined) {
-    const ended = whenJobEnds(call, scope.job, signal).then(() => {
-      finished = true;
-      closeWhenOver();
-    });
-    // Its failure (no server) is the task list's failure too, and told there.
-    ended.catch(() => {});
-  }
-  const shown: Promise<number>[] = [];
-  const { labelSelector } = scope;
-  const { clock } = context;
-  for await (const task of taskArrivals(
-    session.client,
-    { namespace: session.namespace, labelSelector },
-    { clock, signal },
-  ))
-    shown.push(show(task));
-  return Math.max(exitCodes.ok, ...(await Promise.all(shown)));
+  const { mergedLogs } = await import('../../operations/watch/merged-logs.ts');
+  const { context, session, query, options } = call;
+  const { client, namespace } = session;
+  const selection = { ...scope, namespace, containers: containersOf(options) };
+  let code: number = exitCodes.ok;
+  await mergedLogs({ ...context, client }, selection, query).forEach((event) => {
+    if (event.type === 'line') printer.print(event.source, event.line);
+    else code = Math.max(code, reportFailure(event.error, context.io));
+  });
+  return code;
 }
 
-async function whenJobEnds({ context, session }: LogCall, name: string, signal: AbortSignal): Promise<void> {
-  const { waitForObject } = await import('../../operations/objects/object-wait.ts');
-  const key = { namespace: session.namespace, name };
-  const ended = (job: Job | undefined): boolean => job === undefined || isFinished(job);
-  const options = { clock: context.clock, signal, timeoutMs: Infinity, waitingFor: `job ${name} to end` };
-  await waitForObject(session.client, { resource: Job, key }, ended, options);
+/** For a set of tasks, the default is all containers. */
+function containersOf({ container, allContainers = true }: LogsOptions): {
+  container?: string;
+  all: boolean;
+} {
+  return { container, all: allContainers };
 }
 
 async function showAll(call: LogCall, task: Task, printer: LinePrinter): Promise<number> {
-  const { container, allContainers = true } = call.options;
-  const sources = logSources(task, { all: allContainers, ...(container === undefined ? {} : { container }) });
+  const sources = logSources(task, containersOf(call.options));
   const codes = await Promise.all(
     sources.map((source) => showLog({ ...call, printer, oneOfMany: true }, source)),
   );

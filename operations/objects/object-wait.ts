@@ -1,8 +1,7 @@
 /**
- * Waits until something is true of one object, or of its absence: a read, then a watch from there, again
- * when the watch ends. What `wait`, `delete` and `logs` stand on.
+ * Waits until a predicate holds for one object, or for its absence. This is the variant without RxJS, for commands that must
+ * start fast, such as `gantry delete`. The live views use ../watch/object-states.ts, which shares the list and watch below.
  */
-
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -26,7 +25,11 @@ export interface WaitTarget<T extends KubeObject> {
   key: ObjectKey;
 }
 
-const pauseMs = 250;
+/** The pause between the end of a watch and the next list. */
+export const relistMs = 250;
+
+/** After these errors, a new list and watch can succeed. */
+export const transientReasons = ['Expired', 'Gone', 'ServiceUnavailable', 'Timeout'] as const;
 
 /** Resolves with what made `predicate` true. Throws ApiError Timeout. With a timeout of 0 it looks once. */
 export async function waitForObject<T extends KubeObject>(
@@ -41,46 +44,49 @@ export async function waitForObject<T extends KubeObject>(
   const ended = AbortSignal.any([signal, deadline.signal]);
   try {
     do {
-      const result = await watchOnce(client, target, predicate, { signal, ended });
-      if (result) return result.object;
-      await sleep(clock, pauseMs, ended);
+      try {
+        // The deadline does not abort the list, so that a timeout of 0 checks the object once.
+        for await (const object of listAndWatchObject(client, target, { list: signal, watch: ended }))
+          if (predicate(object)) return object;
+      } catch (error) {
+        if (!ended.aborted && !hasReason(error, ...transientReasons)) throw error;
+      }
+      await sleep(clock, relistMs, ended);
     } while (!ended.aborted);
   } finally {
     timer?.cancel();
   }
-  throw new ApiError(
+  throw waitError(waitingFor, signal);
+}
+
+/** The error of a wait that timed out, or was interrupted if `signal` has aborted. */
+export function waitError(waitingFor: string, signal: AbortSignal): ApiError {
+  return new ApiError(
     'Timeout',
     signal.aborted ? `interrupted while waiting for ${waitingFor}` : `timed out waiting for ${waitingFor}`,
   );
 }
 
-/** Undefined when the watch ended before the predicate held. */
-async function watchOnce<T extends KubeObject>(
+/** Yields the current object, then each change until the watch ends. Yields `undefined` if the object does not exist. */
+export async function* listAndWatchObject<T extends KubeObject>(
   client: Client,
   { resource, key }: WaitTarget<T>,
-  predicate: Predicate<T>,
-  { signal, ended }: { signal: AbortSignal; ended: AbortSignal },
-): Promise<{ object: T | undefined } | undefined> {
-  const scope = key.namespace === undefined ? {} : { namespace: key.namespace };
-  const fieldSelector = `metadata.name=${key.name}`;
+  signals: { list: AbortSignal; watch: AbortSignal },
+): AsyncGenerator<T | undefined> {
+  const selection = { namespace: key.namespace, fieldSelector: `metadata.name=${key.name}` };
   try {
-    const { items, metadata } = await client.list(resource, { ...scope, fieldSelector, signal });
-    if (predicate(items[0])) return { object: items[0] };
+    const { items, metadata } = await client.list(resource, { ...selection, signal: signals.list });
+    yield items[0];
     const { resourceVersion } = metadata;
     for await (const event of client.watch(resource, {
-      ...scope,
-      fieldSelector,
+      ...selection,
       resourceVersion,
-      signal: ended,
-    })) {
-      if (event.type === 'BOOKMARK') continue;
-      const object = event.type === 'DELETED' ? undefined : event.object;
-      if (predicate(object)) return { object };
-    }
+      signal: signals.watch,
+    }))
+      if (event.type !== 'BOOKMARK') yield event.type === 'DELETED' ? undefined : event.object;
   } catch (error) {
-    // The kind itself is gone, and all its objects with it.
-    if (hasReason(error, 'NotFound') && predicate(undefined)) return { object: undefined };
-    if (!ended.aborted && !hasReason(error, 'Expired', 'Gone', 'ServiceUnavailable', 'Timeout')) throw error;
+    // The kind was deleted, and all its objects with it.
+    if (hasReason(error, 'NotFound')) yield undefined;
+    throw error;
   }
-  return undefined;
 }

@@ -1,10 +1,10 @@
 /** The log of one container of one task, as a stream of lines. */
-import type { Task } from '../../api/kinds/resources.ts';
-import { Task as TaskResource } from '../../api/kinds/resources.ts';
+import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Session } from '../../cli/session.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
+import { waitForObject } from '../objects/object-wait.ts';
+import type { WatchContext } from './streams.ts';
 
 export interface LogQuery {
   follow: boolean;
@@ -27,13 +27,13 @@ export interface LogSource {
 }
 
 export function logLines(
-  { client }: Session,
+  { client }: Pick<WatchContext, 'client'>,
   { task, container, isGone }: LogSource,
   query: LogQuery,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const { follow, previous, timestamps, ...amount } = query;
-  const path = withQuery(objectPath(TaskResource, task.metadata, 'log'), {
+  const path = withQuery(objectPath(Task, task.metadata, 'log'), {
     container,
     follow: follow || undefined,
     followRestarts: follow || undefined,
@@ -43,6 +43,22 @@ export function logLines(
     ...amount,
   });
   return lines(client.stream(path, signal));
+}
+
+/** Resolves once the container has a log. Throws ApiError NotFound if its task is deleted first. */
+export async function whenStarted(
+  { client, clock, signal }: WatchContext,
+  source: LogSource,
+): Promise<LogSource> {
+  if (hasStarted(source)) return source;
+  const { metadata } = source.task;
+  const started = (task: Task | undefined): boolean => {
+    if (task === undefined) throw new ApiError('NotFound', `task ${metadata.name} is gone`);
+    return hasStarted({ ...source, task });
+  };
+  const options = { clock, signal, timeoutMs: Infinity, waitingFor: `${metadata.name} to start` };
+  const task = await waitForObject(client, { resource: Task, key: metadata }, started, options);
+  return task === undefined ? source : { ...source, task };
 }
 
 /** The containers meant by `-c` or `--all-containers`; by default the first one. Throws for a name that is not there. */

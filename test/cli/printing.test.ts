@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { parseOutputFormat } from '../../cli/output/output-format.ts';
 import { sortRows } from '../../cli/output/row-order.ts';
-import type { TableColumn } from '../../cli/output/table-source.ts';
 import { headerCells, rowCells } from '../../cli/output/table-view.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import { age, parseDuration } from '../../lib/terminal/age.ts';
 import { printable, printableLog, processOutput, styled } from '../../lib/terminal/output.ts';
 import { formatTable, TableWriter } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import type { TableColumn } from '../../operations/objects/table-source.ts';
 
 const second = 1000;
 const minute = 60 * second;

@@ -2,10 +2,10 @@
 
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import { type ObjectQuery, pastOf } from '../../operations/objects/object-source.ts';
-import type { Session } from '../session.ts';
+import { type ObjectQuery, pastOf } from './object-source.ts';
 
 export interface TableColumn {
   name: string;
@@ -40,7 +40,7 @@ interface WireTable {
 
 const tableAccept = 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json';
 
-export async function fetchTable({ client }: Session, query: Query): Promise<Table> {
+export async function fetchTable({ client }: { client: Client }, query: Query): Promise<Table> {
   const table: Table = { columns: [], rows: [], resourceVersion: '' };
   let from: string | undefined;
   do {
@@ -86,7 +86,7 @@ export interface RowEvent {
 
 /** Changes after `resourceVersion`; ends when the server ends it. Throws ApiError Expired when the version is gone. */
 export async function* watchTable(
-  { client }: Session,
+  { client }: { client: Client },
   query: Query,
   { resourceVersion, signal }: { resourceVersion: string; signal: AbortSignal },
 ): AsyncGenerator<RowEvent> {

@@ -1,0 +1,102 @@
+/** The stream behind `gantry logs --follow` for a job or a label selector: the logs of all its tasks, merged. */
+import {
+  catchError,
+  concat,
+  distinct,
+  filter,
+  map,
+  mergeMap,
+  NEVER,
+  type Observable,
+  of,
+  switchMap,
+  take,
+  takeUntil,
+} from 'rxjs';
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { transientReasons } from '../objects/object-wait.ts';
+import { byName } from '../objects/task-name.ts';
+import { objectStates } from './object-states.ts';
+import { aborted, reconnect, request, type WatchContext } from './streams.ts';
+import {
+  type LogQuery,
+  type LogSource,
+  logLines,
+  logSources,
+  wasPassedOver,
+  whenStarted,
+} from './task-logs.ts';
+
+export interface LogSelection {
+  namespace: string;
+  labelSelector: string;
+  /** If set, the stream completes once this job has ended and all its logs have been emitted. */
+  job?: string;
+  containers: Parameters<typeof logSources>[1];
+}
+
+/** A failed log is a value rather than an error, so that the other logs continue. */
+export type LogEvent =
+  | { type: 'line'; source: LogSource; line: string }
+  | { type: 'failed'; source: LogSource; error: unknown };
+
+const retryMs = 1000;
+
+/** Includes tasks that are created later. Nothing is buffered: a log is read on only after the subscriber has handled a line. */
+export function mergedLogs(
+  context: WatchContext,
+  selection: LogSelection,
+  query: LogQuery,
+): Observable<LogEvent> {
+  return selectedTasks(context, selection).pipe(
+    mergeMap((task) => logSources(task, selection.containers)),
+    filter((source) => !wasPassedOver(source)),
+    mergeMap((source) => containerLog(context, source, query)),
+    takeUntil(aborted(context.signal)),
+  );
+}
+
+function containerLog(context: WatchContext, source: LogSource, query: LogQuery): Observable<LogEvent> {
+  return request((signal) => whenStarted({ ...context, signal }, source)).pipe(
+    switchMap((started) => request((signal) => logLines(context, started, query, signal))),
+    map((line): LogEvent => ({ type: 'line', source, line })),
+    catchError((error: unknown) => of<LogEvent>({ type: 'failed', source, error })),
+  );
+}
+
+/** Emits each task once. */
+function selectedTasks(
+  context: WatchContext,
+  { namespace, labelSelector, job }: LogSelection,
+): Observable<Task> {
+  const { client, clock } = context;
+  const list = request((signal) => client.list(Task, { namespace, labelSelector, signal }));
+  const watch = (resourceVersion: string): Observable<Task[]> =>
+    request((signal) => client.watch(Task, { namespace, labelSelector, resourceVersion, signal })).pipe(
+      map((event) => (event.type === 'ADDED' || event.type === 'MODIFIED' ? [event.object] : [])),
+    );
+  const retried = (batches: Observable<Task[]>): Observable<Task[]> =>
+    batches.pipe(
+      reconnect(clock, retryMs, transientReasons),
+      filter((batch) => Array.isArray(batch)),
+    );
+  const live = list.pipe(
+    switchMap(({ items, metadata }) => concat(of(items), watch(metadata.resourceVersion))),
+  );
+  const ended = job === undefined ? NEVER : jobEnded(context, { namespace, name: job });
+  // The end of the job can arrive before the events of its last tasks, so list them once more.
+  const remaining = retried(list.pipe(map(({ items }) => items))).pipe(take(1));
+  return concat(retried(live).pipe(takeUntil(ended)), remaining).pipe(
+    mergeMap((tasks) => tasks.toSorted(byName)),
+    distinct(({ metadata }) => metadata.uid),
+  );
+}
+
+function jobEnded(context: WatchContext, key: { namespace: string; name: string }): Observable<unknown> {
+  return objectStates(context, { resource: Job, key }).pipe(
+    filter((state) => state.type === 'state' && (state.object === undefined || isFinished(state.object))),
+    // A user who may not watch the job can still follow its tasks.
+    catchError(() => NEVER),
+  );
+}

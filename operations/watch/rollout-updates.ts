@@ -1,0 +1,160 @@
+/**
+ * The stream behind `gantry rollout status` and `gantry apply --wait`. It polls rather than watches: progress also depends on
+ * the current time, and polling limits a large rollout to two updates per second.
+ */
+import {
+  concatMap,
+  connect,
+  defer,
+  distinctUntilChanged,
+  filter,
+  last,
+  map,
+  merge,
+  type Observable,
+  race,
+  repeat,
+  skip,
+  startWith,
+  switchMap,
+  take,
+  takeUntil,
+  takeWhile,
+} from 'rxjs';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { Client, ObjectKey } from '../../client/client.ts';
+import { holdUps, type Progress, progressOf } from './job-progress.ts';
+import { aborted, after, type WatchContext } from './streams.ts';
+
+const pollMs = 500;
+/** After this long without progress, the stream reports why tasks are not running. */
+const stalledMs = 5000;
+const maximumReasons = 3;
+
+const unreachable: Progress = { state: 'underway', text: 'the API server does not answer' };
+
+export interface Rollout {
+  /** For messages: `job/web`. */
+  name: string;
+  progress(): Promise<Progress>;
+  /** Selects the tasks that can block the rollout. */
+  tasks: { namespace: string | undefined; labelSelector: string };
+  timeoutMs: number;
+}
+
+export interface JobRollout {
+  key: ObjectKey;
+  /** The generation that started the update, if known. */
+  generation?: number;
+  timeoutMs: number;
+}
+
+export interface RolloutUpdate {
+  /** The name and its progress: `job/web: 1 of 2 tasks up to date, 1 ready`. */
+  summary: string;
+  /** Why tasks are not running. Only filled in while the rollout is stalled. */
+  reasons: string[];
+}
+
+export function jobRollout(
+  { client, clock }: WatchContext,
+  { key, generation, timeoutMs }: JobRollout,
+): Rollout {
+  return {
+    name: `job/${key.name}`,
+    progress: async () => progressOf(await client.get(Job, key), { since: generation, nowMs: clock.now() }),
+    tasks: { namespace: key.namespace, labelSelector: `${jobNameLabel}=${key.name}` },
+    timeoutMs,
+  };
+}
+
+/**
+ * Completes when the rollout is done. Fails with ApiError NotFound, Conflict if the rollout is stuck, or Timeout after
+ * `timeoutMs` or when the signal aborts.
+ */
+export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observable<RolloutUpdate> {
+  const readReasons = (): Promise<string[]> => blockingReasons(context.client, rollout.tasks);
+  return polls(context, rollout).pipe(
+    connect((all) => {
+      const final = all.pipe(last());
+      const steps = all.pipe(
+        filter(({ state }) => state !== 'stuck'),
+        map(({ summary }) => summary),
+        distinctUntilChanged(),
+        map((summary): RolloutUpdate => ({ summary, reasons: [] })),
+      );
+      const nextPoll = all.pipe(
+        filter(({ isFinal }) => !isFinal),
+        take(1),
+      );
+      const stalled = after(context.clock, stalledMs).pipe(
+        switchMap(() => nextPoll),
+        concatMap(async ({ summary }) => ({ summary, reasons: await readReasons() })),
+        repeat(),
+      );
+      const stalls = steps.pipe(
+        switchMap(() => stalled),
+        // Start from "no reasons", so that a stall without any is not reported.
+        startWith<RolloutUpdate>({ summary: '', reasons: [] }),
+        distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
+        skip(1),
+        takeUntil(final),
+      );
+      const failure = final.pipe(
+        filter(({ state }) => state !== 'done'),
+        concatMap(async ({ state, summary }) => {
+          if (state === 'stuck')
+            throw new ApiError('Conflict', formatUpdate({ summary, reasons: await readReasons() }));
+          const seconds = Math.round(rollout.timeoutMs / 1000);
+          const when = context.signal.aborted ? 'when interrupted' : `after ${seconds} s`;
+          const reasons = await readReasons();
+          throw new ApiError('Timeout', formatUpdate({ summary: `${summary} ${when}`, reasons }));
+        }),
+      );
+      return merge(steps, stalls, failure);
+    }),
+  );
+}
+
+/** The summary, then each reason on an indented line. */
+export function formatUpdate({ summary, reasons }: RolloutUpdate): string {
+  return [summary, ...reasons].join('\n  ');
+}
+
+interface Poll {
+  state: Progress['state'];
+  summary: string;
+  isFinal: boolean;
+}
+
+/** Polls one last time at the deadline or on abort, so that the error describes the latest state. */
+function polls({ clock, signal }: WatchContext, { name, progress, timeoutMs }: Rollout): Observable<Poll> {
+  return defer(() => {
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const remainingMs = (): number => deadlineMs - clock.monotonicMs();
+    return defer(() => orIfUnreachable(progress(), unreachable)).pipe(
+      repeat({ delay: () => race(after(clock, Math.min(pollMs, remainingMs())), aborted(signal)) }),
+      map(({ state, text }) => ({
+        state,
+        summary: `${name}: ${text}`,
+        isFinal: state !== 'underway' || remainingMs() <= 0 || signal.aborted,
+      })),
+      takeWhile(({ isFinal }) => !isFinal, true),
+    );
+  });
+}
+
+async function blockingReasons(client: Client, selection: Rollout['tasks']): Promise<string[]> {
+  const listed = client.list(Task, selection).then(({ items }) => items);
+  return holdUps(await orIfUnreachable(listed, [])).slice(0, maximumReasons);
+}
+
+/** A rollout continues while the API server restarts. */
+function orIfUnreachable<T>(response: Promise<T>, fallback: T): Promise<T> {
+  return response.catch((error: unknown) => {
+    if (hasReason(error, 'ServiceUnavailable', 'Timeout')) return fallback;
+    throw error;
+  });
+}

@@ -1,0 +1,94 @@
+/**
+ * Connects RxJS to the injected clock and to AbortSignals. Use `after` instead of the time operators of RxJS (`timer`,
+ * `delay`, `timeout`): those run on the system clock, which tests cannot advance.
+ */
+import {
+  catchError,
+  concatMap,
+  defer,
+  dematerialize,
+  from,
+  fromEvent,
+  lastValueFrom,
+  materialize,
+  Observable,
+  type ObservableInput,
+  type OperatorFunction,
+  of,
+  pipe,
+  repeat,
+  take,
+} from 'rxjs';
+import { type ApiError, hasReason, type Reason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+
+export interface WatchContext {
+  client: Client;
+  clock: Clock;
+  /** Ends the stream. */
+  signal: AbortSignal;
+}
+
+/** Emits once, `delayMs` after subscription. Never emits if the delay is infinite. */
+export function after(clock: Clock, delayMs: number): Observable<void> {
+  return new Observable((subscriber) => {
+    if (!Number.isFinite(delayMs)) return;
+    const timer = clock.after(delayMs, () => {
+      subscriber.next();
+      subscriber.complete();
+    });
+    return () => timer.cancel();
+  });
+}
+
+/** Emits once when the signal aborts, or immediately if it already has. */
+export function aborted(signal: AbortSignal): Observable<unknown> {
+  return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))));
+}
+
+/** Starts a request for each subscriber, and aborts it on unsubscription. */
+export function request<T>(start: (signal: AbortSignal) => ObservableInput<T>): Observable<T> {
+  return new Observable((subscriber) => {
+    const controller = new AbortController();
+    subscriber.add(() => controller.abort());
+    return from(start(controller.signal)).subscribe(subscriber);
+  });
+}
+
+/** A list or watch failed with a transient error and will be retried. */
+export interface Disconnected {
+  type: 'disconnected';
+  error: ApiError;
+}
+
+/** Resubscribes `pauseMs` after the source completes or fails for one of the `transient` reasons. */
+export function reconnect<T>(
+  clock: Clock,
+  pauseMs: number,
+  transient: readonly Reason[],
+): OperatorFunction<T, T | Disconnected> {
+  return pipe(
+    catchError((error: unknown) => {
+      if (!hasReason(error, ...transient)) throw error;
+      return of<Disconnected>({ type: 'disconnected', error });
+    }),
+    repeat({ delay: () => after(clock, pauseMs) }),
+  );
+}
+
+/** Handles one value at a time. If the stream fails, the values emitted before the error are handled first. */
+export async function forEachInOrder<T>(
+  stream: Observable<T>,
+  handle: (value: T) => Promise<void>,
+): Promise<void> {
+  const handled = stream.pipe(
+    materialize(),
+    concatMap(async (notification) => {
+      if (notification.kind === 'N') await handle(notification.value);
+      return notification;
+    }),
+    dematerialize(),
+  );
+  await lastValueFrom(handled, { defaultValue: undefined });
+}

@@ -1,0 +1,55 @@
+/** The stream behind `gantry get --watch`: the current rows of a table, then each change. */
+import { concat, defer, filter, map, type Observable, of, switchMap, takeUntil, tap } from 'rxjs';
+import { transientReasons } from '../objects/object-wait.ts';
+import { fetchTable, type Query, type RowEvent, watchTable } from '../objects/table-source.ts';
+import { aborted, type Disconnected, reconnect, request, type WatchContext } from './streams.ts';
+
+export interface RowsChanged {
+  type: 'rows';
+  events: RowEvent[];
+}
+
+const retryMs = 1000;
+
+/**
+ * The first value is the initial list. When the watch ends, the stream lists again and emits the rows that differ. It emits
+ * one `disconnected` per outage, completes when the signal aborts, and fails if the initial list fails.
+ */
+export function tableChanges(context: WatchContext, query: Query): Observable<RowsChanged | Disconnected> {
+  const listAndWatch = defer(() => fetchTable(context, query)).pipe(
+    switchMap(({ columns, rows, resourceVersion }) =>
+      concat(
+        of(rows.map((row): RowEvent => ({ type: 'ADDED', columns, row }))),
+        request((signal) => watchTable(context, query, { resourceVersion, signal })).pipe(
+          map((event) => [event]),
+        ),
+      ),
+    ),
+  );
+  return defer(() => {
+    const versions = new Map<string, string>();
+    let previous: 'rows' | 'disconnected' | undefined;
+    return listAndWatch.pipe(
+      map((events): RowsChanged => ({ type: 'rows', events: events.filter((one) => record(one, versions)) })),
+      reconnect(context.clock, retryMs, [...transientReasons, 'InternalError']),
+      tap((change) => {
+        if (change.type === 'disconnected' && previous === undefined) throw change.error;
+      }),
+      filter(({ type }) => {
+        const isSameOutage = type === 'disconnected' && previous === type;
+        previous = type;
+        return !isSameOutage;
+      }),
+      takeUntil(aborted(context.signal)),
+    );
+  });
+}
+
+/** Records the row's resource version by UID. Returns false if the event repeats what was already emitted. */
+function record({ type, row: { object } }: RowEvent, versions: Map<string, string>): boolean {
+  const { uid = object.metadata.name, resourceVersion = '' } = object.metadata;
+  if (type === 'DELETED') return versions.delete(uid);
+  if (versions.get(uid) === resourceVersion) return false;
+  versions.set(uid, resourceVersion);
+  return true;
+}

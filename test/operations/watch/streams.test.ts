@@ -1,0 +1,112 @@
+/** Timing, reconnection and cancellation of the live views, on the virtual clock. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { ConfigMap, Job, Task } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import type { Client } from '../../../client/client.ts';
+import { interceptClient } from '../../../client/client-interceptor.ts';
+import { onClock } from '../../../cluster/testing/test-cluster.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { mergedLogs } from '../../../operations/watch/merged-logs.ts';
+import { firstMatch } from '../../../operations/watch/object-states.ts';
+import type { WatchContext } from '../../../operations/watch/streams.ts';
+import { type CommandLine, commandLine } from '../../cli/command-line.ts';
+
+const namespace = 'default';
+const target = { resource: ConfigMap, key: { namespace, name: 'settings' } };
+const exists = { predicate: (object: unknown) => object !== undefined, waitingFor: 'settings' };
+
+let line: CommandLine;
+let client: Client;
+let clock: VirtualClock;
+let interrupt: AbortController;
+beforeEach(async () => {
+  line = await commandLine();
+  client = line.cluster.client;
+  // Not the cluster's clock, so that its pending timers are those of the stream alone.
+  clock = new VirtualClock();
+  interrupt = new AbortController();
+});
+afterEach(() => line.stop());
+
+const contextWith = (used: Client): WatchContext => ({ client: used, clock, signal: interrupt.signal });
+
+const unavailableWhile = (isDown: () => boolean): Client =>
+  interceptClient(client, {
+    call: (_call, proceed) =>
+      isDown() ? Promise.reject(new ApiError('ServiceUnavailable', 'restarting')) : proceed(),
+  });
+
+test('a wait reconnects after an outage, and cancels its deadline when it ends', async () => {
+  let failures = 3;
+  await client.create(ConfigMap, { metadata: target.key });
+  const context = contextWith(unavailableWhile(() => failures-- > 0));
+  await onClock(
+    clock,
+    firstMatch(context, target, { ...exists, timeoutMs: 60_000 }).forEach(() => {}),
+  );
+  expect(clock.pendingTimers).toBe(0);
+});
+
+test('a wait times out while the API server is unavailable', async () => {
+  const waited = firstMatch(contextWith(unavailableWhile(() => true)), target, {
+    ...exists,
+    timeoutMs: 2000,
+  });
+  await expect(
+    onClock(
+      clock,
+      waited.forEach(() => {}),
+    ),
+  ).rejects.toThrow('timed out waiting for settings');
+  expect(clock.pendingTimers).toBe(0);
+});
+
+test('an interrupted wait aborts its watch', async () => {
+  let watchSignal: AbortSignal | undefined;
+  const watched: Client = {
+    ...interceptClient(client, {}),
+    watch(resource, parameters) {
+      watchSignal = parameters.signal;
+      queueMicrotask(() => interrupt.abort());
+      return client.watch(resource, parameters);
+    },
+  };
+  const waited = firstMatch(contextWith(watched), target, { ...exists, timeoutMs: Infinity });
+  await expect(waited.forEach(() => {})).rejects.toThrow('interrupted while waiting for settings');
+  expect(watchSignal?.aborted).toBe(true);
+});
+
+test('the logs of a job that has already ended are complete, and one failed log does not end the others', async () => {
+  for (const name of ['gone-0-0', 'gone-1-0']) {
+    const metadata = { namespace, name, labels: { [jobNameLabel]: 'gone' } };
+    await client.create(Task, { metadata, spec: { containers: [{ name: 'main', command: ['true'] }] } });
+  }
+  const containerStatuses = [{ name: 'main', restartCount: 1, state: {} }];
+  const withLogs: Client = {
+    ...interceptClient(client, {}),
+    async list(resource, parameters) {
+      const list = await client.list(resource, parameters);
+      if (resource.kind === Job.kind) return list;
+      // The tasks arrive after the news that the job is gone.
+      await new Promise((resolve) => setImmediate(resolve));
+      return { ...list, items: list.items.map((task) => ({ ...task, status: { containerStatuses } })) };
+    },
+    async *stream(path) {
+      if (path.includes('gone-0-0')) throw new ApiError('ServiceUnavailable', 'the node is unreachable');
+      yield Buffer.from('one\ntwo\n');
+    },
+  };
+  const selection = {
+    namespace,
+    labelSelector: `${jobNameLabel}=gone`,
+    job: 'gone',
+    containers: { all: true },
+  };
+  const query = { follow: true, previous: false, timestamps: false };
+  const seen: string[] = [];
+  await mergedLogs(contextWith(withLogs), selection, query).forEach((event) => {
+    seen.push(`${event.source.task.metadata.name} ${event.type === 'line' ? event.line : event.type}`);
+  });
+  expect(seen).toEqual(['gone-0-0 failed', 'gone-1-0 one', 'gone-1-0 two']);
+});

@@ -1,0 +1,26 @@
+/** Packages that are slow to load, or that users do not install, stay out of the code that must work without them. */
+import { expect, it } from 'vitest';
+import { loadedAtStart } from './source-imports.ts';
+import { sourceFiles, textOf } from './source-tree.ts';
+
+const loadsRxjs = (file: string): boolean => /^import (?!type )[^;]*from 'rxjs'/m.test(textOf(file));
+
+it.each([
+  'cli/main.ts',
+  'cli/commands/get.ts',
+  'cli/commands/apply.ts',
+  'cli/commands/delete.ts',
+  'cli/tasks/logs.ts',
+  'client/index.ts',
+])('importing %s does not load rxjs', (file) => {
+  expect(sourceFiles).toContain(file);
+  expect(loadedAtStart(file).filter(loadsRxjs)).toEqual([]);
+});
+
+it('importing the wait command loads rxjs', () => {
+  expect(loadedAtStart('cli/commands/wait.ts').some(loadsRxjs)).toBe(true);
+});
+
+it('no source file imports @kubernetes/client-node, not even its types', () => {
+  expect(sourceFiles.filter((file) => textOf(file).includes("'@kubernetes/client-node'"))).toEqual([]);
+});
