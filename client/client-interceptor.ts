@@ -54,11 +54,11 @@ export function interceptClient(inner: Client, interception: Interception): Clie
     watch: (resource, parameters) =>
       aroundStream(read('watch', resource), () => inner.watch(resource, parameters)),
     create: (resource, draft, parameters) =>
-      around(write('create', resource, draft.metadata), () => inner.create(resource, draft, parameters)),
+      around(write('create', resource, metadataOf(draft)), () => inner.create(resource, draft, parameters)),
     update: (resource, object, parameters) =>
-      around(write('update', resource, object.metadata), () => inner.update(resource, object, parameters)),
+      around(write('update', resource, metadataOf(object)), () => inner.update(resource, object, parameters)),
     updateStatus: (resource, object, parameters) =>
-      around(write('updateStatus', resource, object.metadata), () =>
+      around(write('updateStatus', resource, metadataOf(object)), () =>
         inner.updateStatus(resource, object, parameters),
       ),
     patch: (resource, key, patch, parameters) =>
@@ -75,6 +75,10 @@ export function interceptClient(inner: Client, interception: Interception): Clie
     stream: (path, signal, accept) =>
       aroundStream({ verb: 'stream', writes: false, path }, () => inner.stream(path, signal, accept)),
   };
+}
+
+function metadataOf(object: unknown): Partial<ObjectKey> | undefined {
+  return (object as Partial<KubeObject>).metadata;
 }
 
 /** A client whose writes run `check` first; what it throws is the answer. */

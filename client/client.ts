@@ -5,6 +5,7 @@
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
+import type { ClientNodeObject } from './client-node-objects.ts';
 
 // Fields that may be absent may be undefined as well, for programs with `exactOptionalPropertyTypes`.
 
@@ -159,16 +160,21 @@ export interface Client {
     resource: Resource<T>,
     parameters: WatchParameters,
   ): AsyncIterable<WatchEvent<T>>;
-  create<T extends KubeObject>(
+  /** Like `update` and `updateStatus`, also accepts the object types of @kubernetes/client-node. */
+  create<T extends KubeObject, Model = never>(
     resource: Resource<T>,
-    draft: Draft<T>,
+    draft: Draft<T> | ClientNodeObject<Model>,
     parameters?: WriteParameters,
   ): Promise<T>;
   /** Replaces the object; Conflict when its resourceVersion is no longer the current one. */
-  update<T extends KubeObject>(resource: Resource<T>, object: T, parameters?: WriteParameters): Promise<T>;
-  updateStatus<T extends KubeObject>(
+  update<T extends KubeObject, Model = never>(
     resource: Resource<T>,
-    object: T,
+    object: T | ClientNodeObject<Model>,
+    parameters?: WriteParameters,
+  ): Promise<T>;
+  updateStatus<T extends KubeObject, Model = never>(
+    resource: Resource<T>,
+    object: T | ClientNodeObject<Model>,
     parameters?: WriteParameters,
   ): Promise<T>;
   patch<T extends KubeObject>(

@@ -10,6 +10,7 @@ import { ApiError, type Status } from '../api/meta/api-error.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
 import { systemClock } from '../lib/clock.ts';
 import { readAll } from '../lib/read-all.ts';
+import { type ClientNodeConfig, fromClientNodeConfig } from './access/client-node-config.ts';
 import type { ClusterConfig } from './access/cluster-config.ts';
 import type {
   BindResult,
@@ -25,6 +26,7 @@ import type {
   Write,
   WriteParameters,
 } from './client.ts';
+import { type ClientNodeObject, wireObject } from './client-node-objects.ts';
 import { collectionPath, objectPath, type Query, withQuery } from './resource-path.ts';
 import { FailoverTransport } from './transport/failover-transport.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
@@ -57,11 +59,12 @@ interface Call {
   isRepeatable?: boolean;
 }
 
-/** A client over TLS with the identity of `config`. */
+/** Creates a client for a cluster's configuration, or for the current context of a @kubernetes/client-node `KubeConfig`. */
 export function connect(
-  config: ClusterConfig,
+  source: ClusterConfig | ClientNodeConfig,
   options: Omit<HttpsTransportOptions, 'config'> & Omit<HttpClientOptions, 'transport'> = {},
 ): HttpClient {
+  const config = 'exportConfig' in source ? fromClientNodeConfig(source) : source;
   const transport = config.servers
     ? new FailoverTransport({ ...options, config })
     : new HttpsTransport({ ...options, config });
@@ -114,28 +117,37 @@ export class HttpClient implements Client {
       yield parseWatchLine<T>(line);
   }
 
-  async create<T extends KubeObject>(
+  async create<T extends KubeObject, Model = never>(
     resource: Resource<T>,
-    draft: Draft<T>,
+    draft: Draft<T> | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write({ verb: 'create', resource, draft }, parameters)) as T;
+    return (await this.#write(
+      { verb: 'create', resource, draft: wireObject(resource, draft) },
+      parameters,
+    )) as T;
   }
 
-  async update<T extends KubeObject>(
+  async update<T extends KubeObject, Model = never>(
     resource: Resource<T>,
-    object: T,
+    object: T | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write({ verb: 'update', resource, object }, parameters)) as T;
+    return (await this.#write(
+      { verb: 'update', resource, object: wireObject(resource, object) },
+      parameters,
+    )) as T;
   }
 
-  async updateStatus<T extends KubeObject>(
+  async updateStatus<T extends KubeObject, Model = never>(
     resource: Resource<T>,
-    object: T,
+    object: T | ClientNodeObject<Model>,
     parameters: WriteParameters = {},
   ): Promise<T> {
-    return (await this.#write({ verb: 'update', resource, object, subresource: 'status' }, parameters)) as T;
+    return (await this.#write(
+      { verb: 'update', resource, object: wireObject(resource, object), subresource: 'status' },
+      parameters,
+    )) as T;
   }
 
   async patch<T extends KubeObject>(

@@ -34,6 +34,7 @@ export { type Logger, silentLogger } from '../lib/logger.ts';
 export { type Backoff, Loop } from '../lib/loop.ts';
 export { type Random, seededRandom, systemRandom } from '../lib/random.ts';
 export { stderrLogger } from '../lib/stderr-logger.ts';
+export type { ClientNodeConfig } from './access/client-node-config.ts';
 export type { ClusterConfig } from './access/cluster-config.ts';
 export { inClusterConfig } from './access/in-cluster-config.ts';
 export { type Kubeconfig, loadClusterConfig, readKubeconfig, selectContext } from './access/kubeconfig.ts';
@@ -54,6 +55,7 @@ export type {
   WriteParameters,
 } from './client.ts';
 export { type ClientCall, fencedClient, type Interception, interceptClient } from './client-interceptor.ts';
+export type { ClientNodeObject } from './client-node-objects.ts';
 export {
   type Caches,
   type ControllerDefinition,

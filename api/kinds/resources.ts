@@ -22,6 +22,9 @@ export const Job = resource<import('./jobs/job.ts').Job>(names.Job);
 export type Job = import('./jobs/job.ts').Job;
 export const Task = resource<import('./tasks/task.ts').Task>(names.Task);
 export type Task = import('./tasks/task.ts').Task;
+/** A task as a Kubernetes Pod. Not in `builtinResources`, which lists the same objects as Task. */
+export const Pod = resource<import('./pods/pod-schema.ts').Pod>(names.Pod);
+export type Pod = import('./pods/pod-schema.ts').Pod;
 export const CronJob = resource<import('./jobs/cron-job.ts').CronJob>(names.CronJob);
 export type CronJob = import('./jobs/cron-job.ts').CronJob;
 export const Workflow = resource<import('./jobs/workflow.ts').Workflow>(names.Workflow);

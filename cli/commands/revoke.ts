@@ -135,7 +135,7 @@ async function certificateOfKubeconfig(file: string): Promise<string> {
       `${file} has the certificates of several users (${owners.map(({ name }) => name).join(', ')}); extract one with 'kubectl config view --minify --flatten --context NAME'`,
     );
   const { user = {} } = owners[0] ?? {};
-  const pem = await material(user['client-certificate-data'], user['client-certificate']);
+  const pem = material(user['client-certificate-data'], user['client-certificate']);
   if (pem !== undefined) return pem;
   throw new UsageError(
     `${file} has no client certificate; docs/security/credentials.md says how to revoke a token`,

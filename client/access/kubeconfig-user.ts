@@ -1,5 +1,5 @@
 /** A kubeconfig's user: from its fields to who we are. What cannot be honoured is refused, so that nobody acts as more than was meant. */
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import type { KubeconfigCluster, KubeconfigExec, KubeconfigUser } from './kubeconfig-fields.ts';
@@ -9,23 +9,23 @@ import { type LoginProgram, loginVersions } from './login-program.ts';
 export type KnownCluster = KubeconfigCluster & Pick<ClusterConfig, 'ca'>;
 
 /** Throws ApiError BadRequest, which names the user's field. */
-export async function identityOf(
+export function identityOf(
   user: KubeconfigUser,
   name: string,
   cluster: KnownCluster,
-): Promise<Partial<ClusterConfig>> {
+): Partial<ClusterConfig> {
   const refuse = (why: string): ApiError => new ApiError('BadRequest', `kubeconfig user ${name}: ${why}`);
   if (user['auth-provider'] !== undefined)
     throw refuse('auth-provider is not supported; use exec, a client certificate or a token');
   const { 'client-certificate': certificate, 'client-key': key } = user;
-  const clientCertificate = await material(user['client-certificate-data'], certificate);
-  const clientKey = await material(user['client-key-data'], key);
+  const clientCertificate = material(user['client-certificate-data'], certificate);
+  const clientKey = material(user['client-key-data'], key);
   if ((clientCertificate === undefined) !== (clientKey === undefined))
     throw refuse('a client certificate and its key must come together');
   const { token, tokenFile, username, password, exec } = user;
   if ((token || tokenFile) && username)
     throw refuse('it has both a token and a username: only one can be sent');
-  if (!token && tokenFile) await readReferenced(tokenFile);
+  if (!token && tokenFile) readReferenced(tokenFile);
   const impersonate = impersonationOf(user, refuse);
   return {
     ...(clientCertificate === undefined ? {} : { clientCertificate }),
@@ -38,6 +38,19 @@ export async function identityOf(
     ...(username ? { username, password: password ?? '' } : {}),
     ...(exec ? { login: loginProgramOf(exec, cluster, refuse) } : {}),
     ...(impersonate ? { impersonate } : {}),
+  };
+}
+
+/** How to reach the server and verify its certificate. */
+export function trustOf(cluster: KubeconfigCluster): Partial<ClusterConfig> {
+  const ca = material(cluster['certificate-authority-data'], cluster['certificate-authority']);
+  const caFile = cluster['certificate-authority-data'] ? undefined : cluster['certificate-authority'];
+  return {
+    ...(ca === undefined ? {} : { ca }),
+    ...(caFile ? { caFile } : {}),
+    ...(cluster['insecure-skip-tls-verify'] ? { insecureSkipTlsVerify: true } : {}),
+    ...(cluster['tls-server-name'] ? { tlsServerName: cluster['tls-server-name'] } : {}),
+    ...(cluster['proxy-url'] ? { proxyUrl: cluster['proxy-url'] } : {}),
   };
 }
 
@@ -99,17 +112,14 @@ function toldCluster({ ca, extensions, ...cluster }: KnownCluster): Record<strin
 }
 
 /** PEM text, from base64 in the file or from the file it names. Data wins, as in kubectl. */
-export async function material(
-  data: string | undefined,
-  path: string | undefined,
-): Promise<string | undefined> {
+export function material(data: string | undefined, path: string | undefined): string | undefined {
   if (data) return Buffer.from(data, 'base64').toString();
   return path ? readReferenced(path) : undefined;
 }
 
-async function readReferenced(path: string): Promise<string> {
+function readReferenced(path: string): string {
   try {
-    return await readFile(path, 'utf8');
+    return readFileSync(path, 'utf8');
   } catch (error) {
     throw new ApiError('BadRequest', `kubeconfig names a file that cannot be read: ${path}`, {}, error);
   }

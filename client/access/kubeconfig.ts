@@ -20,7 +20,7 @@ import type { ClusterConfig } from './cluster-config.ts';
 import { inClusterConfig } from './in-cluster-config.ts';
 import { type Kubeconfig, type KubeconfigCluster, serversExtension } from './kubeconfig-fields.ts';
 import { kubeconfigPaths } from './kubeconfig-paths.ts';
-import { identityOf, material } from './kubeconfig-user.ts';
+import { identityOf, trustOf } from './kubeconfig-user.ts';
 
 export type { Kubeconfig };
 
@@ -74,8 +74,8 @@ export async function selectContext(kubeconfig: Kubeconfig, wanted?: string): Pr
   }
   const user = kubeconfig.users.find((entry) => entry.name === context.user)?.user ?? {};
   const namespace = context.namespace || defaultNamespace;
-  const trust = await trustOf(cluster);
-  const identity = await identityOf(user, context.user ?? '', { ...cluster, ...trust });
+  const trust = trustOf(cluster);
+  const identity = identityOf(user, context.user ?? '', { ...cluster, ...trust });
   const servers = serversOf(cluster, context.cluster ?? '');
   return { server: cluster.server, namespace, context: name, ...servers, ...trust, ...identity };
 }
@@ -104,18 +104,6 @@ function serversOf(
     );
   const path = fileOf.get(cluster);
   return { servers, ...(path ? { serversFile: { path, cluster: name } } : {}) };
-}
-
-async function trustOf(cluster: KubeconfigCluster): Promise<Partial<ClusterConfig>> {
-  const ca = await material(cluster['certificate-authority-data'], cluster['certificate-authority']);
-  const caFile = cluster['certificate-authority-data'] ? undefined : cluster['certificate-authority'];
-  return {
-    ...(ca === undefined ? {} : { ca }),
-    ...(caFile ? { caFile } : {}),
-    ...(cluster['insecure-skip-tls-verify'] ? { insecureSkipTlsVerify: true } : {}),
-    ...(cluster['tls-server-name'] ? { tlsServerName: cluster['tls-server-name'] } : {}),
-    ...(cluster['proxy-url'] ? { proxyUrl: cluster['proxy-url'] } : {}),
-  };
 }
 
 async function readOne(path: string): Promise<Kubeconfig | undefined> {

@@ -1,15 +1,27 @@
 /**
  * exec, attach, cp and port-forward with real kubectls: all SPDY up to 1.29; WebSockets from 1.30 on, but for
- * port-forward, which is SPDY in 1.30 and SPDY in a WebSocket from 1.31 on.
+ * port-forward, which is SPDY in 1.30 and SPDY in a WebSocket from 1.31 on. The streams of @kubernetes/client-node are tested in the same cluster.
  */
 
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { PassThrough, Readable } from 'node:stream';
+import {
+  CoreV1Api,
+  Exec,
+  KubeConfig,
+  Log,
+  makeInformer,
+  PortForward,
+  type V1Pod,
+  type V1Status,
+  Watch,
+} from '@kubernetes/client-node';
 import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually } from '../kit/eventually.ts';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { eventually, patience } from '../kit/eventually.ts';
 import { promisedKubectls, supportedKubectl } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -127,3 +139,93 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
     });
   },
 );
+
+describe('@kubernetes/client-node', () => {
+  const namespace = 'default';
+  const podsPath = `/api/v1/namespaces/${namespace}/pods`;
+  const config = new KubeConfig();
+  beforeAll(() => config.loadFromFile(cluster.environment['KUBECONFIG'] ?? ''));
+
+  function collector(): { stream: PassThrough; text: () => string } {
+    const chunks: Buffer[] = [];
+    const stream = new PassThrough().on('data', (chunk: Buffer) => chunks.push(chunk));
+    return { stream, text: () => Buffer.concat(chunks).toString() };
+  }
+
+  function exec(script: string, input: string | undefined, [out, err]: PassThrough[]): Promise<V1Status> {
+    const stdin = input === undefined ? null : Readable.from([input]);
+    return new Promise((resolve, reject) => {
+      new Exec(config)
+        .exec(
+          namespace,
+          'web-0-0',
+          'main',
+          ['sh', '-c', script],
+          out ?? null,
+          err ?? null,
+          stdin,
+          false,
+          resolve,
+        )
+        .catch(reject);
+    });
+  }
+
+  it('an informer, a watch and a log follow a pod from creation to deletion', async () => {
+    const core = config.makeApiClient(CoreV1Api);
+    const name = 'observed';
+    const informer = makeInformer(config, podsPath, () => core.listNamespacedPod({ namespace }));
+    await informer.start();
+    onTestFinished(() => informer.stop());
+    const events: string[] = [];
+    const watch = await new Watch(config).watch(
+      podsPath,
+      { fieldSelector: `metadata.name=${name}` },
+      (type, pod: V1Pod) => events.push(`${type} ${pod.status?.phase}`),
+      () => {},
+    );
+    onTestFinished(() => watch.abort());
+    expect(informer.get('web-0-0', namespace)?.status?.phase).toBe('Running');
+
+    const script = 'echo first; until [ -e /tmp/continue ]; do sleep 0.1; done; echo second';
+    const containers = [{ name: 'main', image: 'busybox', command: ['sh', '-c', script] }];
+    const body = { metadata: { name }, spec: { containers, restartPolicy: 'Never' } };
+    await core.createNamespacedPod({ namespace, body });
+    const phase = () => informer.get(name, namespace)?.status?.phase;
+    await expect.poll(phase, patience).toBe('Running');
+
+    const log = collector();
+    await new Log(config).log(namespace, name, 'main', log.stream, { follow: true });
+    await expect.poll(log.text, patience).toBe('first\n');
+    await cluster.gantry(['exec', name, '--', 'touch', '/tmp/continue']);
+    await eventually('the log ends', () => log.stream.readableEnded);
+    expect(log.text()).toBe('first\nsecond\n');
+    await expect.poll(phase, patience).toBe('Succeeded');
+    expect(await core.readNamespacedPodLog({ namespace, name, tailLines: 1 })).toBe('second\n');
+
+    await core.deleteNamespacedPod({ namespace, name });
+    await expect.poll(phase, patience).toBeUndefined();
+    await expect.poll(() => events.at(-1), patience).toBe('DELETED Succeeded');
+    expect(events).toEqual(expect.arrayContaining(['ADDED Pending', 'MODIFIED Running']));
+  });
+
+  it('exec passes input, both outputs and the exit code', async () => {
+    const [out, err] = [collector(), collector()];
+    const status = await exec('cat; echo err >&2; exit 3', 'piped', [out.stream, err.stream]);
+    expect(status).toMatchObject({
+      status: 'Failure',
+      details: { causes: [{ reason: 'ExitCode', message: '3' }] },
+    });
+    await expect.poll(() => [out.text(), err.text()], patience).toEqual(['piped', 'err\n']);
+    expect(await exec('true', undefined, [collector().stream])).toMatchObject({ status: 'Success' });
+  });
+
+  it('port-forward carries a request and its response', async () => {
+    const [out, err, input] = [collector(), collector(), new PassThrough()];
+    await new PortForward(config).portForward(namespace, 'web-0-0', [8080], out.stream, err.stream, input);
+    input.write('GET /index.html HTTP/1.0\r\n\r\n');
+    await expect.poll(out.text, patience).toMatch(/^HTTP\/1\.\d 200 .*\r\n\r\nhello\n$/s);
+    expect(err.text()).toBe('');
+    input.end();
+  });
+});

@@ -1,0 +1,65 @@
+/**
+ * Lets the client write the object types of @kubernetes/client-node (`V1Pod`, `V1Deployment`). They are recognized by shape, so
+ * that the SDK needs neither that package nor its declarations.
+ */
+import type { Resource } from '../api/kinds/resources.ts';
+import type { KubeObject } from '../api/meta/object-meta.ts';
+
+/**
+ * `Model` if it is one of client-node's types, which declare `metadata.creationTimestamp` as a Date; otherwise `never`. The
+ * condition keeps all other arguments subject to the type checks of their kind.
+ */
+export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata }
+  ? 'creationTimestamp' extends keyof NonNullable<Metadata>
+    ? Date extends NonNullable<Metadata>['creationTimestamp']
+      ? Model
+      : never
+    : never
+  : never;
+
+/** The API groups and kinds with fields that client-node renames, such as `_from` for `from`. */
+const kindsWithRenamedFields = new Set([
+  '/LimitRange',
+  'apiextensions.k8s.io/CustomResourceDefinition',
+  'networking.k8s.io/NetworkPolicy',
+  'resource.k8s.io/ResourceSlice',
+]);
+
+/**
+ * The object as the API expects it. client-node's objects may lack `apiVersion`, `kind` and `metadata`. Their Dates need no
+ * conversion: JSON encodes them in RFC 3339.
+ */
+export function wireObject(resource: Resource<KubeObject>, value: unknown): KubeObject {
+  const {
+    apiVersion = resource.apiVersion,
+    kind = resource.kind,
+    metadata = {},
+    ...rest
+  } = value as KubeObject;
+  const object = { apiVersion, kind, metadata, ...rest } as KubeObject & { spec?: unknown };
+  if (object.spec && kindsWithRenamedFields.has(`${resource.group}/${resource.kind}`))
+    object.spec = withWireNames(object.spec);
+  return object;
+}
+
+/** Fields whose values are user data, in which no key is renamed. */
+const userData = new Set(['default', 'enum', 'example']);
+
+/** The server would drop a renamed field as unknown, and a NetworkPolicy rule without `from` allows all sources. */
+function withWireNames(value: unknown, parent?: string): unknown {
+  if (Array.isArray(value)) return value.map((item) => withWireNames(item));
+  if (typeof value !== 'object' || value === null || value instanceof Date) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, child]) => {
+      // The keys of a schema's `properties` are the user's own field names.
+      if (parent === 'properties') return [key, withWireNames(child)];
+      const name = wireName(key);
+      return [name, userData.has(name) ? child : withWireNames(child, name)];
+    }),
+  );
+}
+
+function wireName(key: string): string {
+  if (/^_(from|default|enum|int)$/.test(key)) return key.slice(1);
+  return key.startsWith('x_kubernetes_') ? key.replaceAll('_', '-') : key;
+}
