@@ -14,7 +14,7 @@ test('a share of a resource that a container does not request is warned of, also
     expect.stringMatching(/^spec\.scale\.cpu: the target 80% is .* container "main" has no cpu request/),
   ]);
   expect(warningsOf({ scale: { max: 3, cpu: '60%', memory: '70%' } }, requesting)).toEqual([
-    expect.stringMatching(/^spec\.scale\.memory: is 70% of/),
+    expect.stringMatching(/^spec\.scale\.memory: the target 70% is a percentage of/),
   ]);
   expect(warningsOf({ scale: { max: 3 } }, requesting)).toEqual([]);
   expect(warningsOf({ scale: { min: 0, max: 1 } })).toEqual([]);
