@@ -3,7 +3,6 @@
  * is loaded only when the command runs.
  */
 
-import type * as clusterCommands from '../cluster/commands.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Output } from '../lib/terminal/output.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
@@ -24,14 +23,9 @@ export interface CommandContext {
   session(): Promise<Session>;
   /** Files of the kubeconfig: `--kubeconfig`, $KUBECONFIG or ~/.kube/config; the first one is written to. */
   kubeconfigFiles: readonly string[];
-  /** The code that runs local clusters and asks the scheduler questions; big, so loaded by the commands that need it. */
-  localCluster(): Promise<LocalCluster>;
   /** Gives the command so long to end after Ctrl-C; it has half a second otherwise. */
   endsWithin(ms: number): void;
 }
-
-/** Each command resolves with its exit code. */
-export type LocalCluster = typeof clusterCommands;
 
 /** Runs a command; resolves with its exit code. `options` are commander's parsed flags. */
 export type CommandFunction<Options = never> = (

@@ -9,7 +9,7 @@ import type { Clock } from '../lib/clock.ts';
 import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
 import { UsageError } from '../lib/usage-error.ts';
-import type { CommandContext, LocalCluster } from './command.ts';
+import type { CommandContext } from './command.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 
@@ -20,7 +20,6 @@ export interface World {
   signal: AbortSignal;
   stdin: () => Promise<Buffer>;
   terminal: Terminal;
-  localCluster: () => Promise<LocalCluster>;
   /** Told by a command that needs more than a moment to end after Ctrl-C. */
   endsWithin: (ms: number) => void;
   /** `openSession`; tests have their own. */

@@ -47,7 +47,6 @@ const code = await runProgram(commandTable, argv.slice(2), {
   endsWithin: (ms) => {
     lastWordsMs = ms;
   },
-  localCluster: () => import('../cluster/commands.ts'),
   connect: openSession,
 });
 // A pipe may still have to take some of it.

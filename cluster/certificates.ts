@@ -1,8 +1,8 @@
 /**
- * The identities of a cluster: one CA, a serving certificate for the API server, the key that signs tokens of
- * service accounts, and a certificate and kubeconfig for the admin, every component and every node. What exists is kept; what is missing, or was
- * made for other addresses, is made.
+ * Creates the CA, the API server's certificates and the service account signing key of a cluster. Existing files are kept
+ * unless they are about to expire or were issued for other addresses.
  */
+
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -20,22 +20,14 @@ import {
   defaultServiceCidr,
   kubernetesServiceHosts,
 } from '../api/server/reconcilers/kubernetes-service-names.ts';
-import { kubeconfigOf as kubeconfigFor, writeKubeconfig } from '../client/access/kubeconfig-file.ts';
 import { replaceFile } from '../client/access/shared-file.ts';
 import { systemClock } from '../lib/clock.ts';
-import { hostAndPort, parseRanges } from '../lib/ip-address.ts';
+import { parseRanges } from '../lib/ip-address.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';
-import {
-  type ClusterHome,
-  type ClusterRecord,
-  type NodeRecord,
-  readJson,
-  writeJson,
-} from './local/cluster-home.ts';
-import { serviceRangesOf } from './local/routes.ts';
+import { readJson, writeJson } from './host/json-file.ts';
 
 /** A local cluster's certificates are made anew long before they end: whenever an address changes, or with the cluster. */
-const days = 5 * 365;
+export const validityDays = 5 * 365;
 
 /** user name and group of every client, as the API server's authorization table knows them. */
 export const controlPlaneClients = [
@@ -43,43 +35,6 @@ export const controlPlaneClients = [
   { file: 'controllers', commonName: 'system:gantry-controllers', organization: 'system:gantry' },
   { file: 'scheduler', commonName: 'system:gantry-scheduler', organization: 'system:gantry' },
 ] as const;
-
-export const kubeconfigOf = (home: ClusterHome, part: string): string =>
-  join(home.kubeconfigs, `${part}.json`);
-export const nodePki = (home: ClusterHome, node: string): string => join(home.pki, 'nodes', node);
-
-export async function ensureCertificates(home: ClusterHome, record: ClusterRecord): Promise<void> {
-  const authority = await ensureAuthority(home.pki);
-  const [adminAddress = '127.0.0.1', nodeAddress = adminAddress] = record.apiAddresses;
-  const server = (address: string): string => `https://${hostAndPort(address, record.apiPort)}`;
-  const { apiAddresses } = record;
-  const serviceRange = serviceRangesOf(record).join(',') || undefined;
-  await ensureServerCertificates(home.pki, authority, { cell: home.name, hosts: apiAddresses, serviceRange });
-  if (record.etcd.length > 0) await ensureEtcdCertificate(home);
-  for (const { file, commonName, organization } of controlPlaneClients) {
-    const request = { commonName, organizations: [organization], usage: 'client', days } as const;
-    const pair = await ensureKeyPair(authority, join(home.pki, file), request);
-    const target = file === 'admin' ? home.kubeconfigFile : kubeconfigOf(home, file);
-    await writeWayIn(target, { home, server: server(adminAddress), authority, pair });
-  }
-  for (const node of record.nodes) {
-    const pair = await ensureNodeCertificate(home, authority, node);
-    const address = node.networkNamespace ? nodeAddress : adminAddress;
-    await writeWayIn(kubeconfigOf(home, `node-${node.name}`), {
-      home,
-      server: server(address),
-      authority,
-      pair,
-    });
-  }
-}
-
-/** One certificate serves all members and the API server, which run as one user on one address. */
-async function ensureEtcdCertificate({ storePki }: ClusterHome): Promise<void> {
-  await mkdir(storePki, { recursive: true, mode: 0o700 });
-  const request = { commonName: 'gantry-etcd', hosts: ['127.0.0.1'], usage: 'both', days } as const;
-  await ensureKeyPair(await ensureAuthority(storePki), join(storePki, 'member'), request);
-}
 
 export interface ServerNames {
   /** The cluster's name, which names inside it end with. */
@@ -100,14 +55,14 @@ export async function ensureServerCertificates(
     commonName: 'gantry-apiserver',
     hosts: ['localhost', 'gantry', ...new Set(hosts), ...inCluster],
     usage: 'server',
-    days,
+    days: validityDays,
   });
   const organizations = ['system:gantry'];
   await ensureKeyPair(authority, join(pki, 'apiserver-client'), {
     commonName: 'system:gantry-apiserver',
     organizations,
     usage: 'client',
-    days,
+    days: validityDays,
   });
   await ensureTokenKey(join(pki, 'sa.key'));
 }
@@ -115,44 +70,6 @@ export async function ensureServerCertificates(
 /** A key of its own: whoever gets the server's TLS key cannot make tokens, and a new certificate ends none. */
 async function ensureTokenKey(file: string): Promise<void> {
   if (!existsSync(file)) await writeFile(file, createTokenKey(), { mode: 0o600 });
-}
-
-async function ensureNodeCertificate(
-  home: ClusterHome,
-  authority: KeyPair,
-  { name, address }: NodeRecord,
-): Promise<KeyPair> {
-  const directory = nodePki(home, name);
-  const request = {
-    commonName: `system:node:${name}`,
-    organizations: ['system:nodes'],
-    hosts: [name, address],
-    usage: 'both',
-    days,
-  } as const;
-  const pair = await ensureKeyPair(authority, join(directory, 'node'), request);
-  await writeFile(join(directory, 'ca.crt'), authority.certPem);
-  return pair;
-}
-
-interface WayIn {
-  home: ClusterHome;
-  server: string;
-  authority: KeyPair;
-  pair: KeyPair;
-}
-
-async function writeWayIn(file: string, { home, server, authority, pair }: WayIn): Promise<void> {
-  const identity = { clientCertificate: pair.certPem, clientKey: pair.keyPem };
-  await writeKubeconfig(
-    file,
-    kubeconfigFor(home.contextName, {
-      server,
-      ca: authority.certPem,
-      ...identity,
-      namespace: 'default',
-    }),
-  );
 }
 
 export async function ensureAuthority(pki: string): Promise<KeyPair> {

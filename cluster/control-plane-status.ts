@@ -19,7 +19,7 @@ import { masterLease } from '../client/framework/master-address.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { formatTable } from '../lib/terminal/table.ts';
-import type { Output } from './options.ts';
+import type { Output } from './output.ts';
 
 const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 

@@ -1,7 +1,7 @@
 /** The end of what a supervisor has started, and of itself. Containers run on. */
 import type { Clock } from '../lib/clock.ts';
 import { terminate } from './host/process-identity.ts';
-import type { SupervisedHome } from './local/cluster-home.ts';
+import type { SupervisedHome } from './part.ts';
 import { readParts } from './supervisor.ts';
 
 const graceMs = 5000;

@@ -9,7 +9,7 @@ import type { Client } from '../client/client.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
-import type { ClusterRecord, SupervisedHome } from './local/cluster-home.ts';
+import type { SupervisedHome } from './part.ts';
 import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
 
 /** Of the log of a part that failed. */
@@ -36,7 +36,7 @@ export class PartFailure extends ApiError {
 
 export async function waitForApiServer(
   client: Client,
-  { apiPort }: Pick<ClusterRecord, 'apiPort'>,
+  { apiPort }: { apiPort: number },
   waiting: Waiting,
 ): Promise<void> {
   await waitFor('apiserver', waiting, async () => {
@@ -101,7 +101,7 @@ export async function waitForNodes(
 }
 
 /** Until schedulers of Mesos find a leading master. */
-export async function waitForMesos({ mesosPort }: ClusterRecord, waiting: Waiting): Promise<void> {
+export async function waitForMesos({ mesosPort }: { mesosPort?: number }, waiting: Waiting): Promise<void> {
   if (mesosPort === undefined) return;
   await waitFor('mesos', waiting, async () => {
     const { ok } = await fetch(`http://127.0.0.1:${mesosPort}/health`);

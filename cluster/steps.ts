@@ -1,7 +1,7 @@
 /** Numbered steps with timings, as `up` prints them: `[2/6] certificates .............. 0.12 s`. */
 import type { Clock } from '../lib/clock.ts';
 import { withProgress } from '../lib/terminal/progress.ts';
-import type { Output } from './options.ts';
+import type { Output } from './output.ts';
 
 export class Steps {
   #number = 0;

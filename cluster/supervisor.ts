@@ -13,6 +13,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
 import { boundLogs } from './component-logs.ts';
+import { readJson, writeJson } from './host/json-file.ts';
 import {
   identify,
   isAlive,
@@ -21,8 +22,7 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
-import { readJson, type SupervisedHome, writeJson } from './local/cluster-home.ts';
-import type { Part } from './local/parts.ts';
+import type { Part, SupervisedHome } from './part.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /** Of a command that somebody runs, which ends with it. */

@@ -13,14 +13,15 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client, Draft, ObjectKey } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import { ensureCertificates, kubeconfigOf } from '../../cluster/certificates.ts';
+import { ensureCertificates, kubeconfigOf } from '../../cluster/local/certificates.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
   clusterHome,
   createHome,
 } from '../../cluster/local/cluster-home.ts';
-import { type Part, partsOf } from '../../cluster/local/parts.ts';
+import { partsOf } from '../../cluster/local/parts.ts';
+import type { Part } from '../../cluster/part.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { cpuSeconds, residentBytes } from './process-usage.ts';

@@ -2,11 +2,11 @@
 import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import type { DirectoryFlags } from '../../cluster/options.ts';
+import type { DirectoryFlags } from '../../cluster/install/machine-home.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { untilInterrupted } from './local-cluster.ts';
+import { untilInterrupted } from '../until-interrupted.ts';
 
 export const root: CommandFunction<object> = async (context) => {
   const { client } = await context.session();
@@ -22,8 +22,11 @@ export const root: CommandFunction<object> = async (context) => {
   return 0;
 };
 
+/** `gantry certificate root` does not need this large module. */
+const loadCredentials = () => import('../../cluster/credentials/commands.ts');
+
 export const renewAdmin: CommandFunction<DirectoryFlags> = async (context, _args, flags) =>
-  (await context.localCluster()).renewAdmin(flags, context.io);
+  (await loadCredentials()).renewAdmin(flags, context);
 
 interface RotationFlags {
   timeout: string;
@@ -38,7 +41,7 @@ export const rotateCa: CommandFunction<RotationFlags & { finish?: boolean; resta
   flags,
 ) => {
   if (flags.finish && flags.restart) throw new UsageError('--finish and --restart exclude each other');
-  const [cluster, rotation] = [await context.localCluster(), await rotationOf(context, flags)];
+  const [cluster, rotation] = [await loadCredentials(), await rotationOf(context, flags)];
   const { clientCertificate } = await context.session();
   const running = flags.finish
     ? cluster.finishCaRotation(rotation, clientCertificate)
@@ -52,7 +55,7 @@ export const rotateSaKey: CommandFunction<RotationFlags & { grace: string }> = a
   flags,
 ) => {
   const graceMs = parseDuration(flags.grace, '--grace');
-  const [cluster, rotation] = [await context.localCluster(), await rotationOf(context, flags)];
+  const [cluster, rotation] = [await loadCredentials(), await rotationOf(context, flags)];
   return untilInterrupted(cluster.rotateTokenKeys(rotation, graceMs), context, resumeHint);
 };
 

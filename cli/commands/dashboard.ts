@@ -1,5 +1,7 @@
-/** `gantry dashboard`: the cluster in a browser. Handed on to the code that serves it. */
+/** `gantry dashboard`: serves the dashboard on a local port, with the caller's permissions. */
 
+import { join } from 'node:path';
+import { packageRoot } from '../../cluster/host/package-root.ts';
 import { createViewer } from '../../dashboard/server/viewer.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
@@ -12,6 +14,7 @@ export const dashboard: CommandFunction<DashboardFlags> = async (context, _args,
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535)
     throw new UsageError('--port: want a number up to 65535');
   const viewer = createViewer(await context.session(), context);
-  const { dashboard: serve } = await context.localCluster();
-  return serve({ ...viewer, port: Number(port), signal: context.signal }, context.io);
+  const { dashboard: serve } = await import('../../dashboard/server/dashboard.ts');
+  const files = join(packageRoot, 'dist/web');
+  return serve({ ...viewer, files, port: Number(port), signal: context.signal }, context.io);
 };

@@ -1,34 +1,29 @@
-/** `gantry server`, `join`, `upgrade` and `leave`: handed on to the code that runs the processes of a machine. */
-import type {
-  JoinFlags,
-  LeaveFlags,
-  MachineFlags,
-  ServerFlags,
-  UpgradeFlags,
-} from '../../cluster/options.ts';
+/** `gantry server`, `join`, `upgrade` and `leave`. */
+import {
+  join as joinCluster,
+  leave as leaveCluster,
+  server as start,
+} from '../../cluster/install/commands.ts';
+import type { LeaveFlags } from '../../cluster/install/leave.ts';
+import type { JoinFlags, MachineFlags, ServerFlags } from '../../cluster/install/machine-flags.ts';
+import { upgrade as upgradeCluster } from '../../cluster/upgrade/commands.ts';
+import type { UpgradeFlags } from '../../cluster/upgrade/upgrade-cluster.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { untilInterrupted } from './local-cluster.ts';
+import { untilInterrupted } from '../until-interrupted.ts';
 
 /** To end all processes in order. */
 const endMs = 30_000;
 
-export const server: CommandFunction<ServerFlags> = async (context, _args, flags) => {
-  const { server: start } = await context.localCluster();
-  return run(context, flags, () => start(flags, context));
-};
+export const server: CommandFunction<ServerFlags> = (context, _args, flags) =>
+  run(context, flags, () => start(flags, context));
 
-export const join: CommandFunction<JoinFlags> = async (context, [address], flags) => {
-  const { joinCluster } = await context.localCluster();
-  return run(context, flags, () => joinCluster(address, flags, context));
-};
+export const join: CommandFunction<JoinFlags> = (context, [address], flags) =>
+  run(context, flags, () => joinCluster(address, flags, context));
 
-export const leave: CommandFunction<LeaveFlags> = async (context, _args, flags) => {
-  const { leaveCluster } = await context.localCluster();
-  return run(context, {}, () => leaveCluster(flags, context));
-};
+export const leave: CommandFunction<LeaveFlags> = (context, _args, flags) =>
+  run(context, {}, () => leaveCluster(flags, context));
 
 export const upgrade: CommandFunction<UpgradeFlags> = async (context, _args, flags) => {
-  const { upgradeCluster } = await context.localCluster();
   const { client, requestNode } = await context.session();
   return run(context, {}, () => upgradeCluster(flags, { ...context, client, ask: requestNode }));
 };

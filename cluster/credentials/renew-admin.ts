@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { refreshCredentials } from '../../client/access/kubeconfig-file.ts';
-import { ensureCertificates } from '../certificates.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, readMachine } from '../install/machine-home.ts';
+import { ensureCertificates } from '../local/certificates.ts';
 import { type ClusterHome, readRecord } from '../local/cluster-home.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 
 export interface AdminPlaces {
   /** Absent when the user chose a local cluster. */

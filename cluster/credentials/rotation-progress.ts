@@ -15,7 +15,7 @@ import { readCredentialsRecord } from '../../client/access/credentials-record.ts
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { storeDirectory } from '../install/store-directory.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 
 export interface RotationContext {
   client: Client;

@@ -4,7 +4,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { openStore, parseStoreAddress } from '../../api/store/open-store.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { stderrLogger } from '../../lib/stderr-logger.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 import { moveStore } from './move-store.ts';
 
 /** `from` and `to` as for the API server's `--store`. No API server may run on either. */

@@ -6,7 +6,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { settingsIn } from '../../controllers/certificates/settings.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { ServerFlags } from '../options.ts';
+import type { ServerFlags } from './machine-flags.ts';
 
 type Flags = Pick<ServerFlags, 'acmeDirectory' | 'acmeEmail' | 'acmeAgreeToTerms' | 'acmeCaFile'>;
 type Record = Readonly<{ [key: string]: string }>;

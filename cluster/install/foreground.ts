@@ -7,7 +7,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { isAlive } from '../host/process-identity.ts';
-import type { Installation } from '../local/parts.ts';
+import type { Installation } from '../part.ts';
 import { readParts } from '../supervisor.ts';
 import type { MachineHome } from './machine-home.ts';
 import { type SupervisedMachine, superviseMachine } from './supervised-machine.ts';

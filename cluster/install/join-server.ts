@@ -20,14 +20,14 @@ import { sleep } from '../../lib/clock.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { addMember, giveVotes } from '../etcd/membership.ts';
 import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member.ts';
-import { writeJson } from '../local/cluster-home.ts';
-import type { JoinFlags } from '../options.ts';
+import { writeJson } from '../host/json-file.ts';
 import { Steps } from '../steps.ts';
 import { withEtcd } from './etcd-access.ts';
 import type { Invitation } from './invitation.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
+import type { JoinFlags } from './machine-flags.ts';
 import {
   createMachineHome,
   kubeconfigIn,

@@ -13,8 +13,7 @@ import { connect } from '../../client/http-client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
-import { writeJson } from '../local/cluster-home.ts';
-import type { JoinFlags } from '../options.ts';
+import { writeJson } from '../host/json-file.ts';
 import { waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readParts } from '../supervisor.ts';
@@ -24,6 +23,7 @@ import { joinAsServer } from './join-server.ts';
 import { writeWayIn } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
+import type { JoinFlags } from './machine-flags.ts';
 import {
   createMachineHome,
   kubeconfigIn,

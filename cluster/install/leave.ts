@@ -3,6 +3,7 @@
  * where it was cut off: what the machine is, is forgotten last. The data of persistent volumes is deleted only with
  * `--delete-volumes`.
  */
+
 import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Node, Task } from '../../api/kinds/resources.ts';
@@ -26,11 +27,11 @@ import {
 import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
 import { endParts } from '../ended-parts.ts';
 import { signal } from '../host/process-identity.ts';
-import type { LeaveFlags } from '../options.ts';
 import { Steps } from '../steps.ts';
 import { readParts } from '../supervisor.ts';
 import { leaveStore, otherMembers } from './leave-store.ts';
 import type { MachineContext } from './machine-context.ts';
+import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
 import { agentPart } from './machine-parts.ts';
 import { endUnit, usesSystemd } from './started-machine.ts';
@@ -40,6 +41,17 @@ const pollMs = 200;
 /** For containers that still run and whose volumes are kept. */
 const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
+
+export interface LeaveFlags extends DirectoryFlags {
+  /** How long its tasks may take to end. */
+  timeout: string;
+  /** Also when the cluster ends with it. Implies `keepVolumes`, unless `deleteVolumes` is set. */
+  force?: boolean;
+  /** Leave although the machine holds volume data, which stays on its disk. */
+  keepVolumes?: boolean;
+  /** Leave, and delete the data of the volumes on this machine. */
+  deleteVolumes?: boolean;
+}
 
 export async function leaveCluster(flags: LeaveFlags, context: MachineContext): Promise<number> {
   const { home, clock, output } = context;

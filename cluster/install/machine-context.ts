@@ -1,6 +1,6 @@
 /** What the commands of a machine are handed. */
 import type { Clock } from '../../lib/clock.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 import type { MachineHome } from './machine-home.ts';
 
 export interface MachineContext {

@@ -9,9 +9,9 @@
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { ApiServerSettings } from '../api-server-settings.ts';
-import type { ClusterRecord, SupervisedHome } from '../local/cluster-home.ts';
-import { readJson } from '../local/cluster-home.ts';
-import type { DirectoryFlags, Driver } from '../options.ts';
+import type { Driver } from '../host/driver.ts';
+import { readJson } from '../host/json-file.ts';
+import type { SupervisedHome } from '../part.ts';
 
 /** machine.json */
 export interface MachineRecord {
@@ -33,7 +33,9 @@ export interface MachineRecord {
   kubeconfigs?: string[];
 }
 
-export interface ServerRecord extends Pick<ClusterRecord, 'store'>, ApiServerSettings {
+export interface ServerRecord extends ApiServerSettings {
+  /** The store's URL, without the certificates of the cluster's own etcd. */
+  store: string;
   port: number;
   /** Further names and addresses of the API server. */
   names: string[];
@@ -77,6 +79,12 @@ export const usualDirectories: MachineDirectories = {
   data: '/var/lib/gantry',
   run: '/run/gantry',
 };
+
+export interface DirectoryFlags {
+  configDir: string;
+  dataDir: string;
+  runDir: string;
+}
 
 export function homeOfFlags({ configDir, dataDir, runDir }: DirectoryFlags): MachineHome {
   return machineHome({ config: resolve(configDir), data: resolve(dataDir), run: resolve(runDir) });

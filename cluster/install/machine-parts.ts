@@ -7,7 +7,7 @@ import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts'
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { memberArgs } from '../etcd/store-member.ts';
-import { type Installation, type Part, type Program, processOf } from '../local/parts.ts';
+import { type Installation, type Part, type Program, processOf } from '../part.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
 
 export interface PartsSetting {

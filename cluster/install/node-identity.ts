@@ -14,7 +14,7 @@ import {
 } from '../../client/access/requested-certificate.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
-import { writeJson } from '../local/cluster-home.ts';
+import { writeJson } from '../host/json-file.ts';
 import { writeWayIn } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 

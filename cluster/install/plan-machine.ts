@@ -13,8 +13,8 @@ import { canonicalAddress, familyNames, familyOf } from '../../lib/ip-address.ts
 import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
 import { planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../etcd/store-member.ts';
-import type { MachineFlags, ServerFlags } from '../options.ts';
 import { usualClusterName } from './cluster-name.ts';
+import type { MachineFlags, ServerFlags } from './machine-flags.ts';
 import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
 
 export interface MachineFacts {

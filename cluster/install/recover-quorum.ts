@@ -32,7 +32,7 @@ import {
   peerUrl,
   storeUrl,
 } from '../etcd/store-member.ts';
-import { readJson, writeJson } from '../local/cluster-home.ts';
+import { readJson, writeJson } from '../host/json-file.ts';
 import { Steps } from '../steps.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
 import type { MachineContext } from './machine-context.ts';

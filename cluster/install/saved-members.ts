@@ -11,7 +11,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import { hasQuorum, type KnownMember, membersOf, statusAt } from '../../api/store/etcd-members.ts';
 import { endpointsInUrl, localEndpoint } from '../etcd/store-member.ts';
-import { readJson, writeJson } from '../local/cluster-home.ts';
+import { readJson, writeJson } from '../host/json-file.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
 

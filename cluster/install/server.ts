@@ -16,10 +16,9 @@ import { hostAndPort } from '../../lib/ip-address.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { checkApiServerSettings } from '../api-server-settings.ts';
+import { writeJson } from '../host/json-file.ts';
 import { isPortFree } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
-import { writeJson } from '../local/cluster-home.ts';
-import type { ServerFlags } from '../options.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readParts } from '../supervisor.ts';
@@ -30,6 +29,7 @@ import { expectedAgent, restartClients } from './changed-settings.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { machineFacts } from './machine-facts.ts';
+import type { ServerFlags } from './machine-flags.ts';
 import {
   createMachineHome,
   kubeconfigIn,

@@ -11,7 +11,7 @@ import { execa } from 'execa';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { endParts } from '../ended-parts.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
-import type { Installation } from '../local/parts.ts';
+import type { Installation } from '../part.ts';
 import { readParts } from '../supervisor.ts';
 import { type MachineHome, readMachine, usualDirectories } from './machine-home.ts';
 import { installationOf } from './machine-parts.ts';

@@ -8,7 +8,7 @@ import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/netw
 import { followCaRotation } from '../credentials/server-rotation.ts';
 import { endParts } from '../ended-parts.ts';
 import { identify } from '../host/process-identity.ts';
-import type { Part } from '../local/parts.ts';
+import type { Part } from '../part.ts';
 import { Supervisor } from '../supervisor.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';

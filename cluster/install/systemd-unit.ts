@@ -1,6 +1,6 @@
 /** The systemd unit of a machine: one for all its processes, whose output goes to the journal. */
 import { join } from 'node:path';
-import type { Installation } from '../local/parts.ts';
+import type { Installation } from '../part.ts';
 import type { MachineDirectories } from './machine-home.ts';
 
 export const unitName = 'gantry.service';

@@ -17,13 +17,15 @@
  */
 
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
 import { type ClusterNames, clusterNames } from '../cluster-names.ts';
-import type { Driver } from '../options.ts';
+import type { Driver } from '../host/driver.ts';
+import { readJson } from '../host/json-file.ts';
+import type { SupervisedHome } from '../part.ts';
 import type { Bridge } from './network.ts';
 
 export interface NodeRecord {
@@ -91,16 +93,6 @@ export interface ClusterRecord extends ApiServerSettings {
   kubeconfigs?: string[];
 }
 
-/** What the supervisor of parts, and who waits for them, have to know. */
-export interface SupervisedHome {
-  /** Of the cluster. */
-  name: string;
-  /** There as long as the cluster is to run here. */
-  recordFile: string;
-  partsFile: string;
-  logs: string;
-}
-
 export interface ClusterHome extends ClusterNames, SupervisedHome {
   /** Short, and wiped by a reboot: sockets and runtime state. */
   runDirectory: string;
@@ -154,23 +146,6 @@ export async function createHome(home: ClusterHome): Promise<void> {
   for (const directory of [home.logs, home.images]) await mkdir(directory, { recursive: true });
   // Logs name the objects of all namespaces. Earlier versions left the directory readable by all.
   await chmod(home.logs, 0o700);
-}
-
-/** Undefined when there is no such file. */
-export async function readJson<T>(file: string): Promise<T | undefined> {
-  try {
-    return JSON.parse(await readFile(file, 'utf8')) as T;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw new ApiError('InternalError', `cannot read ${file}: ${(error as Error).message}`, {}, error);
-  }
-}
-
-/** Whole or not at all, readable by its owner alone. */
-export async function writeJson(file: string, value: unknown): Promise<void> {
-  const draft = `${file}.${process.pid}.tmp`;
-  await writeFile(draft, `${JSON.stringify(value, null, 2)}\n`, { mode: 0o600 });
-  await rename(draft, file);
 }
 
 /** The `store` of a cluster that runs these members itself. */

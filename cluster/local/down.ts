@@ -11,7 +11,7 @@ import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { endParts } from '../ended-parts.ts';
-import type { DownOptions, Output } from '../options.ts';
+import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 import { clusterVolumes, keepVolumes } from './kept-volumes.ts';
@@ -21,6 +21,14 @@ import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './pa
 
 /** Of containers whose data stay: most programs write what they have when they are told to end. */
 const containerGraceMs = 5000;
+
+export interface DownOptions {
+  name: string;
+  /** Keep store, logs and images for the next `up`. */
+  keepData?: boolean;
+  /** Delete the data of persistent volumes too. */
+  deleteVolumes?: boolean;
+}
 
 export interface DownContext {
   home: ClusterHome;

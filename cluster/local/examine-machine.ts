@@ -1,8 +1,10 @@
 /** What this machine can do: system packages, the driver its nodes can have, namespaces. */
-import { execa } from 'execa';
+
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Driver, UpOptions } from '../options.ts';
+import type { Driver } from '../host/driver.ts';
+import { installPackages } from '../host/system-packages.ts';
 import { networkNamespacesProblem } from './network.ts';
+import type { UpOptions } from './up-options.ts';
 
 export interface Machine {
   driver: Driver;
@@ -48,17 +50,4 @@ export async function examineMachine({ options, hasNodes, packagesScript }: Mach
     namespaces: problem === undefined,
     remarks,
   };
-}
-
-/** `script`: cluster/system-packages.sh. Throws ApiError ServiceUnavailable when something is missing in the end. */
-export async function installPackages(script: string, sets: readonly string[]): Promise<void> {
-  // Without a set, the script installs all that it knows.
-  if (sets.length === 0) return;
-  // What it says is worth reading while it works.
-  const { exitCode } = await execa('sh', [script, ...sets], { reject: false, stderr: 'inherit' });
-  if (exitCode !== 0)
-    throw new ApiError(
-      'ServiceUnavailable',
-      `system packages are missing, see above${sets.includes('node') ? "; 'gantry up --driver unconfined' does without containers" : ''}`,
-    );
 }

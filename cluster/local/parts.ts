@@ -3,8 +3,9 @@
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
-import { kubeconfigOf, nodePki } from '../certificates.ts';
 import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
+import { type Installation, type Part, processOf } from '../part.ts';
+import { kubeconfigOf, nodePki } from './certificates.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -14,53 +15,6 @@ import {
 } from './cluster-home.ts';
 import { balancerAddresses, namespacePath } from './network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
-
-export interface Part {
-  name: string;
-  command: string;
-  args: string[];
-  /** Added to its environment. Unlike an unknown flag, a variable does not stop an earlier build after a downgrade. */
-  env?: Record<string, string>;
-  /** Absent: it writes where its supervisor does. */
-  logFile?: string;
-  /** Where the API server is, for parts that read it from their kubeconfig. */
-  apiPort?: number;
-}
-
-/** Where things are that the parts are made of. */
-export interface Installation {
-  /** The node binary. */
-  node: string;
-  /** The built tree (dist/). */
-  dist: string;
-}
-
-export interface Program {
-  name: string;
-  /** Below dist/. */
-  entry: string;
-  args: readonly string[];
-  env?: Record<string, string>;
-  memoryMb: number;
-}
-
-export function processOf(
-  { node, dist }: Installation,
-  { name, entry, args, env, memoryMb }: Program,
-): Pick<Part, 'name' | 'command' | 'args' | 'env'> {
-  return {
-    name,
-    command: node,
-    args: [
-      // An agent forks for every tool it runs, which costs by the memory it has touched.
-      `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
-      `--max-old-space-size=${memoryMb}`,
-      join(dist, entry),
-      ...args,
-    ],
-    ...(env ? { env } : {}),
-  };
-}
 
 /** All parts, in the order they are started; `down` ends them in the opposite order. */
 export function partsOf(home: ClusterHome, record: ClusterRecord, installation: Installation): Part[] {

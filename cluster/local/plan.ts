@@ -12,8 +12,8 @@ import { parseFlags } from '../../nodeagent/flags.ts';
 import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
 import { checkApiServerSettings, planApiServer } from '../api-server-settings.ts';
+import type { Driver } from '../host/driver.ts';
 import type { ReservedPorts } from '../host/ports.ts';
-import type { Driver, UpOptions } from '../options.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
@@ -25,6 +25,7 @@ import {
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
 import { agentArgs } from './parts.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
+import type { UpOptions } from './up-options.ts';
 
 const defaultApiPort = 7443;
 const agentPort = 10250;

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { clusterNameWords } from '../cluster-names.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 import type { ClusterHome } from './cluster-home.ts';
 
 export async function showApplied(

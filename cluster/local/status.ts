@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { isAlive } from '../host/process-identity.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 import { readParts } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 

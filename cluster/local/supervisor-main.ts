@@ -4,10 +4,11 @@ import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { identify } from '../host/process-identity.ts';
+import type { Part } from '../part.ts';
 import { Supervisor } from '../supervisor.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { KeptPorts, machinePorts } from './kept-ports.ts';
-import { type Part, partsOf } from './parts.ts';
+import { partsOf } from './parts.ts';
 import { keepRoutes } from './routes.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);

@@ -16,10 +16,10 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
-import { ensureCertificates } from '../certificates.ts';
+import { writeJson } from '../host/json-file.ts';
 import type { ReservedPorts } from '../host/ports.ts';
 import { signal } from '../host/process-identity.ts';
-import type { Output, UpOptions } from '../options.ts';
+import type { Output } from '../output.ts';
 import {
   type Waiting,
   waitFor,
@@ -31,14 +31,8 @@ import {
 import { Steps } from '../steps.ts';
 import { readParts } from '../supervisor.ts';
 import { prepareImages } from './cached-images.ts';
-import {
-  type ClusterHome,
-  type ClusterRecord,
-  createHome,
-  ownNodes,
-  readRecord,
-  writeJson,
-} from './cluster-home.ts';
+import { ensureCertificates } from './certificates.ts';
+import { type ClusterHome, type ClusterRecord, createHome, ownNodes, readRecord } from './cluster-home.ts';
 import { bringBackNodes } from './deleted-nodes.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
 import { partHasPort } from './kept-ports.ts';
@@ -50,6 +44,7 @@ import { installProvider } from './node-pool/program.ts';
 import { nodeCountOf, planCluster } from './plan.ts';
 import { ensureRoutes } from './routes.ts';
 import { showApplied } from './show.ts';
+import type { UpOptions } from './up-options.ts';
 
 export interface UpContext {
   home: ClusterHome;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { Output } from '../options.ts';
+import type { Output } from '../output.ts';
 
 export interface Release {
   /** With dist/ and what that needs. */

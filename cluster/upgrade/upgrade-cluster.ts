@@ -2,6 +2,7 @@
  * `gantry upgrade`: brings a build to all machines of a cluster, server by server and node by node. Tasks run on. It stops at the
  * first machine that goes back to the build before; run again, it goes on with those that are left.
  */
+
 import { createReadStream } from 'node:fs';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,12 +17,20 @@ import type { requestNode } from '../../client/transport/node-request.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
+import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
-import type { Output, UpgradeFlags } from '../options.ts';
+import type { Output } from '../output.ts';
 import { packRelease } from './pack-release.ts';
 import { type Release, withRelease } from './release.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
 import { type UpgradeOrder, upgradeOrder } from './upgrade-order.ts';
+
+export interface UpgradeFlags extends DirectoryFlags {
+  /** A directory or an archive; default: the build of the command. */
+  to?: string;
+  /** Nodes, not servers. */
+  atOnce: string;
+}
 
 export interface UpgradeContext {
   client: Client;

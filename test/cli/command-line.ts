@@ -71,7 +71,6 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
         stderr: new PassThrough(),
       }),
       endsWithin: () => {},
-      localCluster: () => import('../../cluster/commands.ts'),
       connect: async (_context, { namespace = 'default' }) => ({
         client: withLogs(options.user ? cluster.clientAs(options.user) : cluster.client, logs),
         namespace,
@@ -115,7 +114,7 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
 async function loadEverything(): Promise<void> {
   await Promise.all([
     ...commandTable.map((row) => row.load()),
-    import('../../cluster/commands.ts'),
+    import('../../cluster/credentials/commands.ts'),
     import('../../operations/plan/loss-plan.ts'),
     import('../../cli/commands/get-watch.ts'),
     import('../../operations/watch/merged-logs.ts'),

@@ -87,7 +87,6 @@ async function gantry(words: string[], follow?: (address: string, text: string) 
     signal: new AbortController().signal,
     stdin: async () => Buffer.alloc(0),
     terminal: processTerminal(process),
-    localCluster: () => import('../../cluster/commands.ts'),
     endsWithin: () => {},
     connect: openSession,
   });

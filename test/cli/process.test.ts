@@ -14,7 +14,7 @@ const main = join(directory, 'cli/main.js');
 const kubeconfig = join(directory, 'kubeconfig');
 const contextCount = 20_000;
 
-/** The program as it is shipped, without the local cluster. */
+/** The program as it is shipped, without the packages that only servers need. */
 beforeAll(async () => {
   await build({
     absWorkingDir: root,
@@ -26,7 +26,7 @@ beforeAll(async () => {
     platform: 'node',
     format: 'esm',
     target: 'node20',
-    external: ['*/cluster/commands.ts'],
+    external: ['classic-level', 'esbuild', 'etcd3', '@grpc/*', 'pino', '@fastify/*-compiler'],
     banner: {
       js: "import { createRequire as gantryRequire } from 'node:module'; const require = gantryRequire(import.meta.url);",
     },

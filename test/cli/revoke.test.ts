@@ -119,7 +119,6 @@ async function gantry(...words: string[]): Promise<{ code: number; text: string 
     stdin: async () => Buffer.alloc(0),
     terminal: processTerminal({ stdin: nothing, stdout: nothing, stderr: nothing }),
     endsWithin: () => {},
-    localCluster: () => import('../../cluster/commands.ts'),
     connect: async (context, options) => {
       const session = await openSession(context, options);
       cleanups.push(() => (session.client as HttpClient).close());

@@ -1,8 +1,8 @@
 /** Pulls the plug of one node: its supervisor lets go of it, then agent, shims and containers die at once. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeJson } from '../../cluster/host/json-file.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
-import { writeJson } from '../../cluster/local/cluster-home.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import type { LocalCluster } from './local-cluster.ts';

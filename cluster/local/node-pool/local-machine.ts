@@ -14,17 +14,12 @@ import { type Clock, sleep } from '../../../lib/clock.ts';
 import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 import { allocatable } from '../../../nodeagent/node/allocatable.ts';
-import { ensureCertificates, kubeconfigOf, nodePki } from '../../certificates.ts';
+import { writeJson } from '../../host/json-file.ts';
 import { ReservedPorts } from '../../host/ports.ts';
 import { isAlive, signal } from '../../host/process-identity.ts';
 import { readParts } from '../../supervisor.ts';
-import {
-  type ClusterHome,
-  type ClusterRecord,
-  type NodeRecord,
-  readRecord,
-  writeJson,
-} from '../cluster-home.ts';
+import { ensureCertificates, kubeconfigOf, nodePki } from '../certificates.ts';
+import { type ClusterHome, type ClusterRecord, type NodeRecord, readRecord } from '../cluster-home.ts';
 import { withMachineLock } from '../machine-lock.ts';
 import { ensureNamespace, removeNamespace } from '../network.ts';
 import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../parts.ts';

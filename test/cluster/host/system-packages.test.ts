@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { installPackages } from '../../../cluster/local/examine-machine.ts';
+import { installPackages } from '../../../cluster/host/system-packages.ts';
 
 it('a machine that needs no system packages gets none', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-packages-'));

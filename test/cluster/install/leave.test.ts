@@ -3,11 +3,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { writeJson } from '../../../cluster/host/json-file.ts';
+import type { LeaveFlags } from '../../../cluster/install/leave.ts';
 import { leaveCluster } from '../../../cluster/install/leave.ts';
 import type { MachineContext } from '../../../cluster/install/machine-context.ts';
 import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
-import { writeJson } from '../../../cluster/local/cluster-home.ts';
-import type { LeaveFlags } from '../../../cluster/options.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { storeVolume } from '../../kit/stored-volume.ts';
 

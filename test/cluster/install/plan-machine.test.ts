@@ -1,11 +1,11 @@
 /** What a machine is to be, from flags, what it is already, and what its network says. */
 import { describe, expect, it } from 'vitest';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import type { ServerFlags } from '../../../cluster/install/machine-flags.ts';
 import { type MachineRecord, machineHome, usualDirectories } from '../../../cluster/install/machine-home.ts';
 import { agentArgs, machineParts } from '../../../cluster/install/machine-parts.ts';
 import { planServer, refuseOtherFamilies } from '../../../cluster/install/plan-machine.ts';
 import { unitText } from '../../../cluster/install/systemd-unit.ts';
-import type { ServerFlags } from '../../../cluster/options.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 
 const home = machineHome(usualDirectories);

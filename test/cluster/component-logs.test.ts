@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { boundLog } from '../../../cluster/component-logs.ts';
-import { clusterHome, createHome } from '../../../cluster/local/cluster-home.ts';
+import { boundLog } from '../../cluster/component-logs.ts';
+import { clusterHome, createHome } from '../../cluster/local/cluster-home.ts';
 
 let directory: string;
 let file: string;

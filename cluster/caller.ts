@@ -1,0 +1,20 @@
+/** The environment that the CLI passes to the commands that start and stop clusters. */
+import { homedir } from 'node:os';
+import type { Clock } from '../lib/clock.ts';
+import type { Output } from './output.ts';
+
+export interface Caller {
+  io: Output;
+  clock: Clock;
+  env: Readonly<Record<string, string | undefined>>;
+  /** Aborts on Ctrl-C. */
+  signal: AbortSignal;
+  /** The first one is written to. */
+  kubeconfigFiles: readonly string[];
+}
+
+/** The user's home directory, and $GANTRY_HOME if it is set. */
+export function homesOf({ env }: Caller): { home: string; gantryHome?: string } {
+  const gantryHome = env['GANTRY_HOME'];
+  return { home: homedir(), ...(gantryHome ? { gantryHome } : {}) };
+}

@@ -1,0 +1,16 @@
+/** The `gantry certificate` commands that change the credentials of a cluster. */
+import type { Caller } from '../caller.ts';
+import { type DirectoryFlags, homeOfFlags } from '../install/machine-home.ts';
+import type { ClusterChoice } from '../local/chosen-cluster.ts';
+import { existingHome } from '../local/commands.ts';
+import { renewAdmin as renewAdminIn } from './renew-admin.ts';
+
+export { finishCaRotation, rotateCa } from './rotate-ca.ts';
+export { rotateTokenKeys } from './rotate-token-keys.ts';
+
+/** Acts on this server. On other machines, or with `--name` or `--context`, acts on a local cluster. */
+export function renewAdmin(flags: DirectoryFlags & ClusterChoice, caller: Caller): Promise<number> {
+  const isLocal = flags.name !== undefined || flags.context !== undefined;
+  const machine = isLocal ? undefined : homeOfFlags(flags);
+  return renewAdminIn({ machine, local: () => existingHome(flags, caller) }, caller.io);
+}

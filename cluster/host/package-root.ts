@@ -1,0 +1,8 @@
+/** Where Gantry's own files are. */
+import { fileURLToPath } from 'node:url';
+
+/**
+ * The checkout or the installed package, which contains dist/. The build puts this module into dist/chunks, because several
+ * commands share it, so it is two levels below the root both as source and when bundled.
+ */
+export const packageRoot = fileURLToPath(new URL('../..', import.meta.url));

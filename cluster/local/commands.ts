@@ -1,0 +1,75 @@
+/** `gantry up`, `down` and `status` as functions of their flags: finds the local cluster that the flags select. */
+import { resolve } from 'node:path';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { type Caller, homesOf } from '../caller.ts';
+import { showControlPlane } from '../control-plane-status.ts';
+import { packageRoot } from '../host/package-root.ts';
+import { ReservedPorts } from '../host/ports.ts';
+import { PartFailure } from '../readiness.ts';
+import {
+  type ChoiceEnvironment,
+  type ClusterChoice,
+  clusterThere,
+  clusterToStart,
+} from './chosen-cluster.ts';
+import { type ClusterHome, clusterHome } from './cluster-home.ts';
+import { type DownOptions, down as downCluster } from './down.ts';
+import { status as clusterStatus } from './status.ts';
+import { up as upCluster } from './up.ts';
+import type { UpOptions } from './up-options.ts';
+
+export async function up(flags: Omit<UpOptions, 'name'> & ClusterChoice, caller: Caller): Promise<number> {
+  const { clock, io: output } = caller;
+  const name = await clusterToStart(flags, choiceEnvironment(caller));
+  const home = homeOf(name, caller);
+  const kubeconfigFile = resolve(caller.kubeconfigFiles[0] ?? '');
+  const ports = new ReservedPorts();
+  try {
+    return await upCluster(
+      { ...flags, name },
+      { home, clock, output, root: packageRoot, kubeconfigFile, ports },
+    );
+  } catch (error) {
+    if (error instanceof PartFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);
+    throw error;
+  } finally {
+    ports.release();
+  }
+}
+
+export async function down(
+  flags: Omit<DownOptions, 'name'> & ClusterChoice,
+  caller: Caller,
+): Promise<number> {
+  const home = await existingHome(flags, caller);
+  return downCluster({ ...flags, name: home.name }, { home, clock: caller.clock, output: caller.io });
+}
+
+/** Shows a local cluster. If there is none, or `--context` selects another cluster, shows the one that `connect` reaches. */
+export async function status(
+  choice: ClusterChoice,
+  caller: Caller,
+  connect: () => Promise<Client>,
+): Promise<number> {
+  const { clock, io: output } = caller;
+  const home = await existingHome(choice, caller).catch((error: unknown) => {
+    if (choice.context === undefined || !hasReason(error, 'NotFound')) throw error;
+    return undefined;
+  });
+  if (!home) return (await showControlPlane(await connect(), clock, output)) ? 0 : 1;
+  return clusterStatus({ home, clock, output, ...(choice.name === undefined ? { connect } : {}) });
+}
+
+/** Throws ApiError NotFound if `--context` is not the context of a local cluster. */
+export async function existingHome(choice: ClusterChoice, caller: Caller): Promise<ClusterHome> {
+  return homeOf(await clusterThere(choice, choiceEnvironment(caller)), caller);
+}
+
+function homeOf(name: string, caller: Caller): ClusterHome {
+  return clusterHome(name, { ...homesOf(caller), isRoot: process.getuid?.() === 0 });
+}
+
+function choiceEnvironment(caller: Caller): ChoiceEnvironment {
+  return { ...homesOf(caller), kubeconfigs: caller.kubeconfigFiles };
+}
