@@ -3,6 +3,7 @@
  *
  *   path → authenticate → authorize → limits → body → verb (decode → default → validate → admit → store) → audit
  *
+ * Paths that are not resources take the same steps as their entry in non-resource-routes.ts says.
  * An error thrown by any step is turned into a v1.Status here and nowhere else.
  */
 
@@ -11,45 +12,41 @@ import { ApiError, hasReason } from '../meta/api-error.ts';
 import { durationMsOf, flagOf } from '../meta/query-values.ts';
 import type { Auditor, RequestFacts } from './access/auditor.ts';
 import type { Authenticator } from './access/authenticate.ts';
-import { loginPath, requireAuthorized, type Verb } from './access/authorize.ts';
+import { requireAuthorized, type Verb } from './access/authorize.ts';
 import { actingUser } from './access/impersonate.ts';
-import { type TokenIssuers, withIssued } from './access/issuers/token-issuers.ts';
+import { withIssued } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { answerReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
 import { passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
-import { isDashboardPath, passToDashboard } from './aggregation/pass-to-dashboard.ts';
-import { answerBackup, isBackupPath } from './backup/answer-backup.ts';
-import { answerSecretKeys, isSecretKeysPath } from './backup/answer-secret-keys.ts';
+import { isDashboardPath } from './aggregation/pass-to-dashboard.ts';
 import type { Backend } from './call.ts';
-import { answerControlPlane, isControlPlanePath } from './control-plane/answer-control-plane.ts';
-import type { ApiDocuments } from './discovery/api-documents.ts';
-import { type HealthCheck, healthAnswer, isHealthPath } from './health.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
-import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
-import { parseRequestPath, type ResourcePath, watchedCollection } from './http/request-path.ts';
-import { answerJournal, journalPath } from './journal/answer-journal.ts';
-import { answerMeasurements, measurementsPath } from './journal/answer-measurements.ts';
+import { methodNotAllowed } from './http/refusals.ts';
+import { type ApiRequest, type ApiResponse, jsonResponse } from './http/request.ts';
+import {
+  parseRequestPath,
+  type RequestPath,
+  type ResourcePath,
+  watchedCollection,
+} from './http/request-path.ts';
 import type { RequestLabels } from './metrics.ts';
+import {
+  type AuthenticatedRequest,
+  nonResourceRouteOf,
+  type ProtectedRoute,
+  type RouteServices,
+} from './non-resource-routes.ts';
 import { requireServable } from './responses/negotiate.ts';
 import { statusAnswer } from './responses/status-answer.ts';
 import { asksForText, inTextForm } from './responses/text-form.ts';
 import { type Handler, type RouteOptions, route } from './route.ts';
-import { stateMetrics, statePath } from './state-metrics/answer-state.ts';
 import type { User } from './user.ts';
 import { jsonBody } from './verbs/body.ts';
 
-export interface Pipeline {
-  backend: Backend;
+export interface Pipeline extends RouteServices {
   authenticator: Authenticator;
-  /** Absent where there are none outside the cluster. */
-  issuers: TokenIssuers | undefined;
-  documents: ApiDocuments;
   limits: Pick<RequestLimits, 'run' | 'runDashboard'>;
-  healthChecks: readonly HealthCheck[];
   auditor: Auditor | undefined;
-  dashboardSocket: string | undefined;
-  version: object;
 }
 
 /** Time limit of all requests but watches and streams, unless they ask for less. After it, a write may or may not have happened. */
@@ -89,21 +86,16 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
 async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
   const { request, query } = facts;
   const { backend, limits, auditor } = pipeline;
-  if (!rawPath.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
-  if (isDashboardPath(rawPath)) {
-    auditor?.received(facts);
-    return limits.runDashboard(request, () => passToDashboard(request, pipeline.dashboardSocket));
-  }
-  const asked = parseRequestPath(rawPath);
-  const path = asked.type === 'resource' && asked.isWatch ? watchedCollection(asked, query) : asked;
+  const path = pathOf(rawPath, query);
   const verb = path.type === 'resource' ? verbOf(request.method, path, query) : undefined;
   facts.path = path;
   if (verb) facts.verb = verb;
-  if (path.type === 'other' && isHealthPath(path.path)) {
+  const pathRoute = path.type === 'other' ? nonResourceRouteOf(path.path) : undefined;
+  if (path.type === 'other' && pathRoute?.permission === 'public') {
     auditor?.received(facts);
-    if (request.method !== 'GET' && request.method !== 'HEAD') throw methodNotAllowed(request.method);
-    const isKnown = request.user !== undefined || request.certificate !== undefined;
-    return healthAnswer(pipeline.healthChecks, path.path, { verbose: query.has('verbose'), isKnown });
+    const handle = async (): Promise<ApiResponse> =>
+      pathRoute.handle(pipeline, { request, path: path.path, query });
+    return pathRoute.lane === 'dashboard' ? limits.runDashboard(request, handle) : handle();
   }
   if (backend.cache.isRestoring) throw beingRestored();
   const caller = request.user ?? (await issuedUser(pipeline, request)) ?? authenticate(pipeline, request);
@@ -119,7 +111,7 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
     }
     const type = request.method === 'GET' ? 'read' : 'write';
     return limits.run({ request, path, user, type }, () =>
-      answerPath(pipeline, { request, path: path.path, query, user }),
+      answerProtected(pipeline, pathRoute as ProtectedRoute, { request, path: path.path, query, user }),
     );
   }
   if (!verb) throw methodNotAllowed(request.method);
@@ -148,19 +140,22 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
     : handleInLane();
 }
 
-/** Non-resource paths that need authentication. Each function authorizes the request itself. */
-async function answerPath(
+function pathOf(rawPath: string, query: URLSearchParams): Readonly<RequestPath> {
+  if (!rawPath.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
+  // The dashboard validates its own paths.
+  if (isDashboardPath(rawPath)) return { type: 'other', path: rawPath };
+  const path = parseRequestPath(rawPath);
+  return path.type === 'resource' && path.isWatch ? watchedCollection(path, query) : path;
+}
+
+async function answerProtected(
   pipeline: Pipeline,
-  asked: { request: ApiRequest; path: string; query: URLSearchParams; user: User },
+  pathRoute: ProtectedRoute,
+  asked: AuthenticatedRequest,
 ): Promise<ApiResponse> {
-  const { backend } = pipeline;
-  const { request, path } = asked;
-  if (isBackupPath(path)) return answerBackup(backend, asked);
-  if (isSecretKeysPath(path)) return answerSecretKeys(backend, asked);
-  if (isControlPlanePath(path)) return answerControlPlane(backend, asked);
-  if (path === journalPath) return answerJournal(backend, asked);
-  if (path === measurementsPath) return answerMeasurements(backend, asked);
-  return answerDocument(pipeline, request, asked);
+  const permission = pathRoute.permission(asked);
+  if (permission !== 'granted') requireAuthorized(permission, pipeline.backend.grants);
+  return pathRoute.handle(pipeline, asked);
 }
 
 function beingRestored(): ApiError {
@@ -244,33 +239,6 @@ function authorizeResource(
     { user, verb, group, resource, subresource, namespace, name, fieldSelector },
     backend.grants,
   );
-}
-
-const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
-
-/** Discovery, OpenAPI, version, metrics. */
-async function answerDocument(
-  { backend, documents, issuers, version }: Pipeline,
-  { method, headers }: ApiRequest,
-  { path, user }: { path: string; user: User },
-): Promise<ApiResponse> {
-  requireAuthorized({ user, verb: method.toLowerCase(), path }, backend.grants);
-  if (method !== 'GET') throw methodNotAllowed(method);
-  if (path === '/version') return jsonResponse(200, version);
-  if (path === loginPath) return jsonResponse(200, { providers: issuers?.providers ?? [] });
-  if (path === '/metrics')
-    return bytesResponse(200, Buffer.from(await backend.metrics.text()), {
-      'content-type': metricsType,
-    });
-  if (path === statePath)
-    return bytesResponse(200, stateMetrics(backend.cache), { 'content-type': metricsType });
-  const document = documents.at(path, headers['accept']);
-  if (!document) throw noSuchResource();
-  const { body, contentType, etag } = document;
-  // Caches replace their stored headers by those of a 304, so both answers must have the same.
-  const shared = { 'content-type': contentType, etag, vary: 'Accept' };
-  if (headers['if-none-match'] === etag) return bytesResponse(304, Buffer.alloc(0), shared);
-  return bytesResponse(200, body, shared);
 }
 
 interface ReviewRequest {

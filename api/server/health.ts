@@ -15,12 +15,6 @@ export interface HealthCheck {
   check: () => Promise<string | undefined>;
 }
 
-const roots = ['/healthz', '/livez', '/readyz'];
-
-export function isHealthPath(path: string): boolean {
-  return roots.some((root) => path === root || path.startsWith(`${root}/`));
-}
-
 export async function healthAnswer(
   checks: readonly HealthCheck[],
   path: string,

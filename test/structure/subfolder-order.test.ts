@@ -10,6 +10,7 @@ const orders: Record<string, readonly string[]> = {
     'main',
     'server limit-flags',
     'handle-request',
+    'non-resource-routes',
     'aggregation',
     'route backup control-plane',
     'health',

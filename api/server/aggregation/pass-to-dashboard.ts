@@ -7,19 +7,20 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import { passOn } from '../verbs/proxied-request.ts';
 
-const root = '/ui';
+export const dashboardPath = '/ui';
 
 export function isDashboardPath(rawPath: string): boolean {
-  return rawPath === root || rawPath.startsWith(`${root}/`);
+  return rawPath === dashboardPath || rawPath.startsWith(`${dashboardPath}/`);
 }
 
 /** Throws ApiError NotFound without a `socket`, ServiceUnavailable when nobody listens there. */
 export async function passToDashboard(request: ApiRequest, socket: string | undefined): Promise<ApiResponse> {
   if (socket === undefined)
     throw new ApiError('NotFound', "this server has no dashboard beside it: 'gantry dashboard' shows one");
-  const path = request.url.slice(root.length);
+  const path = request.url.slice(dashboardPath.length);
   // The pages name their files and questions relative to it.
-  if (!path.startsWith('/')) return { status: 308, headers: { location: `${root}/` }, body: Buffer.alloc(0) };
+  if (!path.startsWith('/'))
+    return { status: 308, headers: { location: `${dashboardPath}/` }, body: Buffer.alloc(0) };
   const { authorization = '', 'accept-encoding': encodings = '' } = request.headers;
   return passOn(request, {
     prefix: '',

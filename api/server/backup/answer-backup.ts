@@ -8,7 +8,6 @@ import { ApiError } from '../../meta/api-error.ts';
 import { type Backup, type BackupEntry, readBackup, writeBackup } from '../../meta/backup-file.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import { flagOf } from '../../meta/query-values.ts';
-import { requireAuthorized } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { isDryRun } from '../http/parameters.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
@@ -20,29 +19,21 @@ import type { Step } from './decide-restore.ts';
 import { openEntries } from './open-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 
-const methods: Readonly<Record<string, string>> = { '/backup': 'GET', '/restore': 'POST' };
 /** Of the file, which is compressed. */
 const maxFileBytes = 1024 ** 3;
 
-interface BackupRequest {
+interface RestoreRequest {
   request: ApiRequest;
-  path: string;
   query: URLSearchParams;
   user: User;
 }
 
-export function isBackupPath(path: string): boolean {
-  return Object.hasOwn(methods, path);
-}
-
-/** Throws ApiError BadRequest for a file that is no whole backup: then nothing was touched. */
-export async function answerBackup(
+/** Throws ApiError BadRequest, before it changes anything, if the file is not a complete backup. */
+export async function answerRestore(
   backend: Backend,
-  { request, path, query, user }: BackupRequest,
+  { request, query, user }: RestoreRequest,
 ): Promise<ApiResponse> {
-  requireAuthorized({ user, verb: '*', group: '*', resource: '*' }, backend.grants);
-  if (request.method !== methods[path]) throw methodNotAllowed(request.method);
-  if (path === '/backup') return backupAnswer(backend);
+  if (request.method !== 'POST') throw methodNotAllowed(request.method);
   const isTrial = isDryRun(query.getAll('dryRun'));
   const withoutSecrets = flagOf(query, 'withoutSecrets');
   const backup = await openEntries(backend, await readBackup(await fileOf(request)), { withoutSecrets });
@@ -52,7 +43,11 @@ export async function answerBackup(
   return jsonResponse(200, report(backup, await restore(backend, backup)));
 }
 
-async function backupAnswer({ stored, cache, clock }: Backend): Promise<ApiResponse> {
+export async function answerBackup(
+  { stored, cache, clock }: Backend,
+  { method }: ApiRequest,
+): Promise<ApiResponse> {
+  if (method !== 'GET') throw methodNotAllowed(method);
   const { revision, entries } = await storedNow(stored);
   const cluster = cache.kind(names.Namespace).get(systemNamespace)?.parse().metadata.uid ?? '';
   const head = { cluster, time: timestamp(clock.now()), revision };

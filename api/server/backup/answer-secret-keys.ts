@@ -3,7 +3,6 @@
  * gives the keys themselves, to other API servers and to be kept elsewhere, and `POST` takes some back.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import { requireAuthorized } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { parseKeys, printKeys } from '../encryption/key-file.ts';
 import { secretKeysPath } from '../encryption/secret-keys.ts';
@@ -11,18 +10,26 @@ import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import { componentNames, type User } from '../user.ts';
 
-const contentPath = `${secretKeysPath}/content`;
+export const secretKeysContentPath = `${secretKeysPath}/content`;
 
-export const isSecretKeysPath = (path: string): boolean => path === secretKeysPath || path === contentPath;
+interface KeysRequest {
+  request: ApiRequest;
+  path: string;
+  user: User;
+}
+
+/** Whether another API server is fetching the keys, which needs no further permission. */
+export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
+  return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;
+}
 
 export async function answerSecretKeys(
-  { secretKeys, grants, logger }: Backend,
-  { request, path, user }: { request: ApiRequest; path: string; user: User },
+  { secretKeys, logger }: Backend,
+  asked: KeysRequest,
 ): Promise<ApiResponse> {
+  const { request, path, user } = asked;
   const { method } = request;
-  const isServer = path === contentPath && method === 'GET' && user.name === componentNames.apiServer;
-  if (!isServer) requireAuthorized({ user, verb: '*', group: '*', resource: '*' }, grants);
-  if (path === contentPath) {
+  if (path === secretKeysContentPath) {
     if (method === 'POST' && secretKeys) {
       await request.receiveBody?.();
       const added = parseKeys(request.body.toString(), 'the file');
@@ -32,7 +39,7 @@ export async function answerSecretKeys(
       return jsonResponse(200, { added: added.map(({ id }) => id) });
     }
     if (method !== 'GET') throw methodNotAllowed(method);
-    if (!isServer) logger.warn({ user: user.name }, 'the keys of all Secrets were read');
+    if (!isKeyExchange(asked)) logger.warn({ user: user.name }, 'the keys of all Secrets were read');
     return bytesResponse(200, Buffer.from(printKeys(secretKeys?.keys ?? [])), {
       'content-type': 'text/plain',
     });

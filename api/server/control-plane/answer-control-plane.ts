@@ -24,7 +24,6 @@ import {
   promoteById,
   removeById,
 } from '../../store/etcd-members.ts';
-import { requireAuthorized } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { methodNotAllowed, noSuchResource } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
@@ -36,14 +35,10 @@ const probeMs = 2000;
 const silent = 'does not respond';
 const recordKey = `${storeRecord.namespace}/${storeRecord.name}`;
 
-export const isControlPlanePath = (path: string): boolean =>
-  path === controlPlanePath || path.startsWith(serverPath(''));
-
 export async function answerControlPlane(
   backend: Backend,
   { request: { method }, path, user }: { request: ApiRequest; path: string; user: User },
 ): Promise<ApiResponse> {
-  requireAuthorized({ user, verb: '*', group: '*', resource: '*' }, backend.grants);
   if (method !== (path === controlPlanePath ? 'GET' : 'DELETE')) throw methodNotAllowed(method);
   if (method === 'GET') return jsonResponse(200, await report(backend));
   if (!backend.etcd) throw noSuchResource();

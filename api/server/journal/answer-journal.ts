@@ -5,7 +5,7 @@
 import { isAbout, isNotable, type JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { names } from '../../kinds/names.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
-import { requireAuthorized } from '../access/authorize.ts';
+import type { ResourceAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
@@ -13,21 +13,31 @@ import type { User } from '../user.ts';
 import { pastBegins } from '../writes/former-namespaces.ts';
 import { readJournal } from './journal.ts';
 
-export const journalPath = '/journal';
 const pieceCharacters = 64 * 1024;
 const filters = ['namespace', 'kind', 'name', 'job', 'node'] as const;
 
+interface JournalRequest {
+  request: ApiRequest;
+  query: URLSearchParams;
+  user: User;
+}
+
+export function journalPermission({ request, query, user }: JournalRequest): ResourceAttributes {
+  if (request.method !== 'GET') throw methodNotAllowed(request.method);
+  const namespace = namespaceOf(query);
+  const { group, plural } = names.Event;
+  return { user, verb: 'list', group, resource: plural, ...(namespace === undefined ? {} : { namespace }) };
+}
+
+function namespaceOf(query: URLSearchParams): string | undefined {
+  return query.get('namespace') || undefined;
+}
+
 export function answerJournal(
   { store, cache, grants, clock, journal }: Backend,
-  { request, query, user }: { request: ApiRequest; query: URLSearchParams; user: User },
+  { query, user }: JournalRequest,
 ): ApiResponse {
-  if (request.method !== 'GET') throw methodNotAllowed(request.method);
-  const namespace = query.get('namespace') || undefined;
-  const { group, plural } = names.Event;
-  requireAuthorized(
-    { user, verb: 'list', group, resource: plural, ...(namespace === undefined ? {} : { namespace }) },
-    grants,
-  );
+  const namespace = namespaceOf(query);
   const nowMs = clock.now();
   const askedMs = countOf(query, 'from') ?? nowMs - 3_600_000;
   const toMs = countOf(query, 'to') ?? nowMs;

@@ -7,7 +7,7 @@ import { type MeasuredThing, type Measurements, measuredThings } from '../../kin
 import { names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import { badParameter, countOf, durationMsOf } from '../../meta/query-values.ts';
-import { requireAuthorized } from '../access/authorize.ts';
+import type { ResourceAttributes } from '../access/authorize.ts';
 import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
@@ -16,16 +16,24 @@ import { pastBegins } from '../writes/former-namespaces.ts';
 import { inSteps } from './measured-block.ts';
 import { readMeasured } from './read-measurements.ts';
 
-export const measurementsPath = '/measurements';
 const dayMs = 86_400_000;
+
+interface MeasurementsRequest {
+  request: ApiRequest;
+  query: URLSearchParams;
+  user: User;
+}
+
+export function measurementsPermission({ request, query, user }: MeasurementsRequest): ResourceAttributes {
+  if (request.method !== 'GET') throw methodNotAllowed(request.method);
+  return { user, ...readRightFor(questionOf(query)) };
+}
 
 export async function answerMeasurements(
   { cache, store, grants, clock }: Backend,
-  { request, query, user }: { request: ApiRequest; query: URLSearchParams; user: User },
+  { query, user }: MeasurementsRequest,
 ): Promise<ApiResponse> {
-  if (request.method !== 'GET') throw methodNotAllowed(request.method);
   const asked = questionOf(query);
-  requireAuthorized({ user, ...readRightFor(asked) }, grants);
   const toMs = countOf(query, 'to') ?? clock.now();
   const fromMs = countOf(query, 'from') ?? toMs - (durationMsOf(query, 'last') ?? dayMs);
   const stepMs = durationMsOf(query, 'step') ?? 0;

@@ -1,9 +1,8 @@
-/** The requests of the isolation tests, generated from the server's own discovery documents. */
+/** The requests of the isolation tests, generated from the server's own discovery documents and route table. */
 
-import { controlPlanePath, serverPath } from '../../../../api/kinds/control-plane/control-plane.ts';
 import { measuredThings } from '../../../../api/kinds/history/measurements.ts';
+import { nonResourceRoutes } from '../../../../api/server/non-resource-routes.ts';
 import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
-import { sourceFiles, textOf } from '../../../structure/source-tree.ts';
 import type { TestServer } from '../test-server.ts';
 
 /** A resource or subresource, as discovery lists it. */
@@ -89,15 +88,9 @@ function readQueries({ namespace, revision, atMs, uids }: Guesses) {
   };
 }
 
-/** Paths that are no resources: those that `GET /` lists, and those that it does not. */
+/** Every path of the server's table of non-resource routes, and the discovery documents that `GET /` lists. */
 export async function nonResourceRequests(server: TestServer, { namespace }: Guesses): Promise<Request[]> {
-  const paths = new Set([
-    '/',
-    ...(await rootPaths(server)),
-    ...unlistedPaths,
-    controlPlanePath,
-    serverPath('n1'),
-  ]);
+  const paths = new Set([...tablePaths, ...(await rootPaths(server))]);
   const methods = ['GET', 'POST', 'PUT', 'DELETE'];
   const plain = [...paths].flatMap((url) => methods.map((method) => ({ method, url })));
   const urls = [namespace, 'team-a', ''].flatMap((asked) => [
@@ -112,11 +105,11 @@ export async function nonResourceRequests(server: TestServer, { namespace }: Gue
   return [...plain, ...urls.map((url) => ({ method: 'GET', url }))];
 }
 
-/** No document lists these, so every text in the server's source that looks like a path is tried. */
-const unlistedPaths = sourceFiles
-  .filter((file) => file.startsWith('api/server/'))
-  .flatMap((file) => textOf(file).match(/(?<=')\/[a-z][\w./-]*(?=')/g) ?? [])
-  .flatMap((path) => [path, `${path}/content`]);
+/** Each also with a trailing slash, which the server ignores, and with a suffix that it must not match. */
+const tablePaths = nonResourceRoutes
+  .flatMap(({ paths }) => paths)
+  .map((pattern) => pattern.replace('*', 'n1'))
+  .flatMap((path) => (path === '/' ? [path] : [path, `${path}/`, `${path}/content`]));
 
 /** Every way to read the route in `namespace`. */
 export function reads(route: Route, namespace: string | undefined, guesses: Guesses): Request[] {

@@ -1,0 +1,170 @@
+/**
+ * The table of all paths that are not resources. handle-request.ts authenticates, limits, authorizes and audits each
+ * request as its entry says, so a handler does none of that itself.
+ */
+
+import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
+import { loginPath, type RequestAttributes } from './access/authorize.ts';
+import type { TokenIssuers } from './access/issuers/token-issuers.ts';
+import { dashboardPath, passToDashboard } from './aggregation/pass-to-dashboard.ts';
+import { answerBackup, answerRestore } from './backup/answer-backup.ts';
+import { answerSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/answer-secret-keys.ts';
+import type { Backend } from './call.ts';
+import { answerControlPlane } from './control-plane/answer-control-plane.ts';
+import type { ApiDocuments } from './discovery/api-documents.ts';
+import { secretKeysPath } from './encryption/secret-keys.ts';
+import { type HealthCheck, healthAnswer } from './health.ts';
+import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
+import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
+import { answerJournal, journalPermission } from './journal/answer-journal.ts';
+import { answerMeasurements, measurementsPermission } from './journal/answer-measurements.ts';
+import { stateMetrics, statePath } from './state-metrics/answer-state.ts';
+import type { User } from './user.ts';
+
+/** The parts of the server that the handlers use. */
+export interface RouteServices {
+  backend: Backend;
+  /** Absent where there are none outside the cluster. */
+  issuers: TokenIssuers | undefined;
+  documents: ApiDocuments;
+  healthChecks: readonly HealthCheck[];
+  dashboardSocket: string | undefined;
+  version: object;
+}
+
+interface PathRequest {
+  request: ApiRequest;
+  path: string;
+  query: URLSearchParams;
+}
+
+export interface AuthenticatedRequest extends PathRequest {
+  user: User;
+}
+
+interface Route<Request> {
+  /** As in a Role's nonResourceURLs, a final `*` matches any suffix. */
+  paths: readonly string[];
+  handle(services: RouteServices, request: Request): ApiResponse | Promise<ApiResponse>;
+}
+
+/** Served without authentication, and also during a restore. */
+interface PublicRoute extends Route<PathRequest> {
+  permission: 'public';
+  lane: 'dashboard' | 'unlimited';
+}
+
+/** Runs in the caller's read or write lane. */
+export interface ProtectedRoute extends Route<AuthenticatedRequest> {
+  /** What the user must be allowed to do. Throws ApiError for a request that is too malformed to tell. */
+  permission(request: AuthenticatedRequest): RequestAttributes | 'granted';
+}
+
+export type NonResourceRoute = PublicRoute | ProtectedRoute;
+
+function clusterAdmin({ user }: AuthenticatedRequest): RequestAttributes {
+  return { user, verb: '*', group: '*', resource: '*' };
+}
+
+function secretKeysPermission(asked: AuthenticatedRequest): RequestAttributes | 'granted' {
+  return isKeyExchange(asked) ? 'granted' : clusterAdmin(asked);
+}
+
+/** A GET route that Roles grant by its path. */
+function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): ProtectedRoute {
+  return {
+    paths,
+    permission: ({ user, request, path }) => ({ user, verb: request.method.toLowerCase(), path }),
+    handle: (services, asked) => {
+      if (asked.request.method !== 'GET') throw methodNotAllowed(asked.request.method);
+      return handle(services, asked);
+    },
+  };
+}
+
+const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
+
+/** Also serves every path without an entry, because API groups are added and removed at run time. */
+const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], answerDiscovery);
+
+export const nonResourceRoutes: readonly NonResourceRoute[] = [
+  {
+    paths: ['/healthz', '/livez', '/readyz'].flatMap((root) => [root, `${root}/*`]),
+    permission: 'public',
+    lane: 'unlimited',
+    handle: answerHealth,
+  },
+  {
+    paths: [dashboardPath, `${dashboardPath}/*`],
+    permission: 'public',
+    lane: 'dashboard',
+    handle: ({ dashboardSocket }, { request }) => passToDashboard(request, dashboardSocket),
+  },
+  {
+    paths: ['/backup'],
+    permission: clusterAdmin,
+    handle: ({ backend }, { request }) => answerBackup(backend, request),
+  },
+  {
+    paths: ['/restore'],
+    permission: clusterAdmin,
+    handle: ({ backend }, asked) => answerRestore(backend, asked),
+  },
+  {
+    paths: [secretKeysPath, secretKeysContentPath],
+    permission: secretKeysPermission,
+    handle: ({ backend }, asked) => answerSecretKeys(backend, asked),
+  },
+  {
+    paths: [controlPlanePath, serverPath('*')],
+    permission: clusterAdmin,
+    handle: ({ backend }, asked) => answerControlPlane(backend, asked),
+  },
+  {
+    paths: ['/journal'],
+    permission: journalPermission,
+    handle: ({ backend }, asked) => answerJournal(backend, asked),
+  },
+  {
+    paths: ['/measurements'],
+    permission: measurementsPermission,
+    handle: ({ backend }, asked) => answerMeasurements(backend, asked),
+  },
+  readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
+  readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),
+  readOnly(['/metrics'], async ({ backend }) =>
+    bytesResponse(200, Buffer.from(await backend.metrics.text()), { ...metricsHeaders }),
+  ),
+  readOnly([statePath], ({ backend }) =>
+    bytesResponse(200, stateMetrics(backend.cache), { ...metricsHeaders }),
+  ),
+  discovery,
+];
+
+export function nonResourceRouteOf(path: string): NonResourceRoute {
+  const matches = (pattern: string): boolean =>
+    pattern.endsWith('*') ? path.startsWith(pattern.slice(0, -1)) : path === pattern;
+  return nonResourceRoutes.find(({ paths }) => paths.some(matches)) ?? discovery;
+}
+
+function answerHealth(
+  { healthChecks }: RouteServices,
+  { request, path, query }: PathRequest,
+): Promise<ApiResponse> {
+  if (request.method !== 'GET' && request.method !== 'HEAD') throw methodNotAllowed(request.method);
+  const isKnown = request.user !== undefined || request.certificate !== undefined;
+  return healthAnswer(healthChecks, path, { verbose: query.has('verbose'), isKnown });
+}
+
+function answerDiscovery(
+  { documents }: RouteServices,
+  { request: { headers }, path }: PathRequest,
+): ApiResponse {
+  const document = documents.at(path, headers['accept']);
+  if (!document) throw noSuchResource();
+  const { body, contentType, etag } = document;
+  // Caches replace their stored headers by those of a 304, so both responses must have the same.
+  const shared = { 'content-type': contentType, etag, vary: 'Accept' };
+  if (headers['if-none-match'] === etag) return bytesResponse(304, Buffer.alloc(0), shared);
+  return bytesResponse(200, body, shared);
+}
