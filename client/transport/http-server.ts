@@ -1,5 +1,5 @@
 /**
- * HTTP servers of programs beside the API server: node agents, the dashboard, the scheduler's figures. Errors are answered with a
+ * HTTP servers of programs beside the API server: node agents, the dashboard, the Mesos master, the scheduler's figures. Errors are answered with a
  * `v1.Status`, as the API server does.
  *
  * Invariant: who asks is judged before anything else of the request is looked at, its path included.
@@ -29,6 +29,8 @@ export interface HttpServerOptions {
   bodyLimitBytes?: number;
   /** Is told of failures of our own. */
   logger?: Logger;
+  /** Sends every request to the route `/`, for a server that routes by `request.originalUrl` itself. */
+  singleRoute?: boolean;
 }
 
 /** Longer than a monitoring system rests between two questions, so that it need not connect for each. */
@@ -48,6 +50,7 @@ export function httpServer({
   requestTimeoutMs: requestTimeout = 30_000,
   bodyLimitBytes: bodyLimit = 64 * 1024,
   logger,
+  singleRoute = false,
 }: HttpServerOptions = {}): HttpServer {
   const answer = (error: unknown, reply: FastifyReply): void => {
     const problem = problemOf(error);
@@ -64,6 +67,7 @@ export function httpServer({
   };
   const server = fastify({
     ...(tls ? { https: tls } : {}),
+    ...(singleRoute ? { rewriteUrl: () => '/' } : {}),
     // Answers take what they take: logs are followed for days.
     bodyLimit,
     requestTimeout,

@@ -1,14 +1,11 @@
-/** Sockets for the API: requests as they come, answers as they are given, streams for as long as they last. */
-import { once } from 'node:events';
-import {
-  createServer as createHttpServer,
-  type IncomingMessage,
-  type Server,
-  type ServerResponse,
-} from 'node:http';
-import { createServer as createHttpsServer } from 'node:https';
-import type { AddressInfo, Socket } from 'node:net';
+/**
+ * The Mesos master's HTTP server. Fastify accepts connections and reads bodies; the master routes requests and negotiates
+ * media types itself, because frameworks depend on Mesos' status codes and plain-text errors.
+ */
+import { type IncomingMessage, METHODS, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { type HttpReply, type HttpServer, httpServer, listenOn } from '../../client/transport/http-server.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';
 
@@ -33,82 +30,85 @@ export interface MesosServer {
 const maxBodyBytes = 32 * 1024 ** 2;
 /** Who reads so much slower than it is told has gone. */
 const maxUnreadBytes = 64 * 1024 ** 2;
+const headersTimeoutMs = 60_000;
+const requestTimeoutMs = 300_000;
 
-/** Throws ApiError Conflict when the port cannot be had. */
+/** Throws ApiError Conflict if the port is not available. */
 export async function listen(options: ServerOptions): Promise<MesosServer> {
   const { host, port, tls } = options;
-  const take = (request: IncomingMessage, response: ServerResponse): void => {
-    respond(request, options).then(
-      (answer) => write(response, answer),
-      () => response.destroy(),
-    );
-  };
-  const server: Server = tls ? createHttpsServer(tls, take) : createHttpServer(take);
+  const server = httpServer({
+    ...(tls ? { tls } : {}),
+    bodyLimitBytes: maxBodyBytes,
+    requestTimeoutMs,
+    singleRoute: true,
+  });
+  server.server.headersTimeout = headersTimeoutMs;
+  for (const method of METHODS) if (!server.supportedMethods.includes(method)) server.addHttpMethod(method);
+  // A plugin has its own error handler, which replaces the one that sends a v1.Status.
+  await server.register(async (scope) => serve(scope, options));
   try {
-    server.listen({ host, port });
-    await once(server, 'listening');
+    return { port: await listenOn(server, { host, port }), close: () => server.close() };
   } catch (error) {
     throw new ApiError('Conflict', `${host}:${port} cannot be listened on: ${messageOf(error)}`, {}, error);
   }
-  return {
-    port: (server.address() as AddressInfo).port,
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-      }),
-  };
 }
 
-/** Rejects when the caller goes while it still speaks. */
-async function respond(
-  request: IncomingMessage,
-  { admitConnection, admit, answer }: ServerOptions,
-): Promise<MesosAnswer> {
-  const headers = Object.fromEntries(
-    Object.entries(request.headers).map(([name, value]) => [name, [value].flat().join(', ')]),
+function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOptions): void {
+  server.decorateRequest('principal', undefined);
+  // Runs before the body is read.
+  server.addHook('onRequest', async (request) => {
+    request.setDecorator('principal', admit(headersOf(request.raw)));
+    await admitConnection?.(request.raw.socket);
+    // Keeps fastify from parsing or rejecting the media type. The master gets the original from `request.raw`.
+    request.headers = { 'content-type': 'application/octet-stream' };
+  });
+  server.addContentTypeParser('application/octet-stream', { parseAs: 'buffer' }, (_request, body, done) =>
+    done(null, body),
   );
-  try {
-    const principal = admit(headers);
-    await admitConnection?.(request.socket);
-    const { pathname, searchParams: query } = new URL(request.url ?? '/', 'http://master');
-    const body = await bodyOf(request);
-    const { method = 'GET' } = request;
-    return await answer({
-      method,
-      path: pathname,
-      query,
-      headers,
-      body,
-      ...(principal ? { principal } : {}),
-    });
-  } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
-    return { status: error.status, headers: error.headers, body: error.message };
-  }
+  server.setErrorHandler((error, _request, reply) => {
+    const refusal = refusalOf(error);
+    if (refusal) send(reply, { status: refusal.status, headers: refusal.headers, body: refusal.message });
+    // The client has disconnected, or its request target is not a URL.
+    else reply.hijack().raw.destroy();
+  });
+  server.all<{ Body: Buffer | undefined }>('/', async (request, reply) => {
+    const { method, raw, body = Buffer.alloc(0) } = request;
+    const { pathname: path, searchParams: query } = new URL(request.originalUrl, 'http://master');
+    const principal = request.getDecorator<string | undefined>('principal');
+    const headers = headersOf(raw);
+    return send(
+      reply,
+      await answer({ method, path, query, headers, body, ...(principal ? { principal } : {}) }),
+    );
+  });
 }
 
-async function bodyOf(request: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > maxBodyBytes) throw new Refusal(413, `the body is longer than ${maxBodyBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+function headersOf({ headers }: IncomingMessage): MesosRequest['headers'] {
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => [name, [value].flat().join(', ')]),
+  );
 }
 
-function write(response: ServerResponse, { status, headers = {}, body = '' }: MesosAnswer): void {
+function refusalOf(error: unknown): Refusal | undefined {
+  if (error instanceof Refusal) return error;
+  const isTooLarge = Object(error).code === 'FST_ERR_CTP_BODY_TOO_LARGE';
+  return isTooLarge ? new Refusal(413, `the body is longer than ${maxBodyBytes} bytes`) : undefined;
+}
+
+function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosAnswer): HttpReply {
   if (typeof body === 'string' || Buffer.isBuffer(body)) {
-    const type =
-      typeof body === 'string' && body !== '' ? { 'content-type': 'text/plain; charset=utf-8' } : {};
-    response.writeHead(status, { ...type, ...headers }).end(body);
-    return;
+    if (typeof body === 'string' && body !== '') reply.type('text/plain; charset=utf-8');
+    // Given a string, fastify would add a charset to `application/json`, which frameworks compare literally.
+    const bytes = typeof body === 'string' ? Buffer.from(body) : body;
+    return reply
+      .code(status)
+      .headers(headers)
+      .send(bytes.length > 0 ? bytes : undefined);
   }
-  response.writeHead(status, headers);
-  response.flushHeaders();
-  body.connect(connectionOf(response));
+  // Fastify would hold back the headers of a stream until its first record.
+  reply.hijack().raw.writeHead(status, headers).flushHeaders();
+  body.connect(connectionOf(reply.raw));
+  return reply;
 }
 
 function connectionOf(response: ServerResponse): Connection {

@@ -1,7 +1,8 @@
-import { request as httpRequest } from 'node:http';
+import { once } from 'node:events';
+import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { admission } from '../../../mesos/http/access.ts';
-import type { Connection, MesosRequest } from '../../../mesos/http/answer.ts';
+import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from '../../../mesos/http/answer.ts';
 import { listen, type MesosServer } from '../../../mesos/http/server.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { send, testAuthority } from '../../kit/test-authority.ts';
@@ -93,5 +94,90 @@ describe('the sockets of a master', () => {
       answer: async () => ({ status: 200 }),
     });
     await expect(again).rejects.toThrow(/cannot be listened on/);
+  });
+});
+
+describe('the wire format of a master', () => {
+  let server: MesosServer;
+  let received: MesosRequest | undefined;
+  let response: MesosAnswer = { status: 202 };
+  let isLocal = true;
+  beforeAll(async () => {
+    server = await listen({
+      host: '127.0.0.1',
+      port: 0,
+      admit: admission(undefined),
+      admitConnection: async () => {
+        if (!isLocal) throw new Refusal(403, 'not local');
+      },
+      answer: async (request) => {
+        received = request;
+        return response;
+      },
+    });
+  });
+  afterAll(() => server.close());
+
+  async function call(options: RequestOptions, body?: Buffer) {
+    const request = httpRequest({
+      host: '127.0.0.1',
+      port: server.port,
+      method: 'POST',
+      agent: false,
+      ...options,
+    });
+    request.on('error', () => {}).end(body);
+    const [reply] = (await once(request, 'response')) as [IncomingMessage];
+    const text = Buffer.concat(await reply.toArray()).toString();
+    return { status: reply.statusCode, type: reply.headers['content-type'], text, headers: reply.headers };
+  }
+
+  it.each(['application/json', 'application/x-protobuf', 'text/plain', 'not a type', undefined])(
+    'passes on a body of type %s unparsed',
+    async (type) => {
+      const body = Buffer.from([0x7b, 0xff, 0x00]);
+      await call({ headers: type ? { 'content-type': type } : {} }, body);
+      expect(received?.body).toEqual(body);
+      expect(received?.headers['content-type']).toBe(type);
+    },
+  );
+
+  const unusual = [
+    { method: 'GET', path: '/%zz' },
+    { method: 'HEAD', path: '/health/' },
+    { method: 'PROPFIND', path: '/api/v1' },
+  ];
+
+  it.each(unusual)('leaves $method $path to the master', async (request) => {
+    await call({ ...request, path: `${request.path}?a=1` });
+    expect(received).toMatchObject({ ...request, body: Buffer.alloc(0) });
+    expect(received?.query?.get('a')).toBe('1');
+  });
+
+  it('checks the caller of every request', async () => {
+    isLocal = false;
+    received = undefined;
+    for (const request of unusual) expect((await call(request)).status).toBe(403);
+    expect(await call({})).toMatchObject({ type: 'text/plain; charset=utf-8', text: 'not local' });
+    expect(received).toBeUndefined();
+    isLocal = true;
+  });
+
+  it('adds nothing to media types and redirects', async () => {
+    response = { status: 200, headers: { 'content-type': 'application/json' }, body: '{}' };
+    expect(await call({})).toMatchObject({ status: 200, type: 'application/json', text: '{}' });
+    response = { status: 307, headers: { location: '//leader:5050' } };
+    expect(await call({})).toMatchObject({ status: 307, type: undefined, headers: response.headers });
+  });
+
+  it('accepts a body of 32 MiB and rejects a longer one', async () => {
+    const limit = 32 * 1024 ** 2;
+    await call({}, Buffer.alloc(limit));
+    expect(received?.body.length).toBe(limit);
+    expect(await call({ headers: { 'content-length': limit + 1 } })).toMatchObject({
+      status: 413,
+      type: 'text/plain; charset=utf-8',
+      text: `the body is longer than ${limit} bytes`,
+    });
   });
 });
