@@ -6,12 +6,13 @@
  *
  * Invariant: a part that runs according to parts.json is never started a second time.
  */
-import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
+import type { ExecaMethod } from 'execa';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
+import { outputTo } from '../lib/output-to.ts';
 import { boundLogs } from './component-logs.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 import {
@@ -156,6 +157,8 @@ export class Supervisor {
   }
 
   async #check(): Promise<number> {
+    // Not at the top of the file: CLI commands import it only to read parts.json.
+    const { execa } = await import('execa');
     const dropped = this.#dropped;
     this.#dropped = [];
     await Promise.all([
@@ -169,7 +172,7 @@ export class Supervisor {
       this.#endFrozen(state, nowMs);
       if (state.running && isAlive(state.running)) continue;
       if (state.running) this.#died(state, nowMs);
-      if (state.retryAtMs <= nowMs) changed = this.#launch(state, nowMs) || changed;
+      if (state.retryAtMs <= nowMs) changed = this.#launch(state, nowMs, execa) || changed;
       else nextMs = Math.min(nextMs, state.retryAtMs - nowMs);
     }
     if (changed) this.#isUnsaved = true;
@@ -201,20 +204,23 @@ export class Supervisor {
   }
 
   /** True when there is something new to write down. */
-  #launch(state: PartState, nowMs: number): boolean {
+  #launch(state: PartState, nowMs: number, execa: ExecaMethod): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');
     const startedAtMs = this.#clock.now();
     try {
-      const child = spawn(part.command, part.args, {
+      const child = execa(part.command, part.args, {
         detached: true,
-        stdio: ['ignore', log, log],
+        stdio: outputTo(log),
         env: { ...partEnvironment(process.env), ...part.env },
+        extendEnv: false,
         cwd: '/',
+        reject: false,
       });
-      child.on('error', (error) =>
-        this.#logger.error({ part: part.name, err: error }, 'part cannot be started'),
-      );
+      if (child.pid === undefined)
+        void child.then(({ cause }) =>
+          this.#logger.error({ part: part.name, err: cause }, 'part cannot be started'),
+        );
       child.on('exit', () => this.#loop.wake());
       child.unref();
       const identity = child.pid === undefined ? undefined : identify(child.pid);

@@ -2,12 +2,12 @@
  * Runs a program of the operator: one of those that whoever starts the controllers has put into a directory for this, with
  * an argument array and an environment of its own. No shell, and nothing that the API could point elsewhere.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../lib/clock.ts';
+import { messageOf } from '../lib/errors.ts';
 import { maxAnswerBytes, wordsOf } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {
@@ -50,7 +50,7 @@ export async function programProblem(
 }
 
 /** Never rejects. What it starts in the background outlives it only if it succeeds. */
-export function runProgram({
+export async function runProgram({
   directory,
   command,
   environment,
@@ -59,9 +59,17 @@ export function runProgram({
   signal,
 }: ProgramCall): Promise<ProgramAnswer> {
   const [program = '', ...args] = command;
+  const { execa } = await import('execa');
   return new Promise((resolve) => {
     const env = { PATH: path, HOME: homedir(), LANG: 'C.UTF-8', ...environment };
-    const child = spawn(join(directory, program), args, { cwd: '/', env, detached: true, stdio: 'pipe' });
+    const child = execa(join(directory, program), args, {
+      cwd: '/',
+      env,
+      extendEnv: false,
+      detached: true,
+      buffer: false,
+      reject: false,
+    });
     const [output, errors] = [new LastBytes(), new LastBytes()];
     child.stdout.on('data', (chunk: Buffer) => output.add(chunk));
     child.stderr.on('data', (chunk: Buffer) => errors.add(chunk));
@@ -76,6 +84,7 @@ export function runProgram({
     const timer = systemClock.after(timeoutMs, () => end(`did not end within ${timeoutMs / 1000} s`));
     const onAbort = (): void => end('was ended with the controllers');
     signal.addEventListener('abort', onAbort, { once: true });
+    if (signal.aborted) onAbort();
     const finish = (answer: ProgramAnswer): void => {
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
@@ -90,7 +99,12 @@ export function runProgram({
       const failure = { ok: false, message: `${program} ${how}${words && `: ${words}`}` } as const;
       finish(isDone ? { ok: true, text: output.text } : failure);
     };
-    child.once('error', (error) => finish({ ok: false, message: `${program}: ${wordsOf(error.message)}` }));
+    if (child.pid === undefined) {
+      void child.then(({ cause }) =>
+        finish({ ok: false, message: `${program}: ${wordsOf(messageOf(cause))}` }),
+      );
+      return;
+    }
     child.once('close', judge);
     // What it has said may still be on its way.
     child.once('exit', (code, by) => void systemClock.after(lastWordsMs, () => judge(code, by)));
@@ -98,7 +112,7 @@ export function runProgram({
 }
 
 /** With all that it has started. */
-function kill({ pid }: ChildProcess, signal: 'SIGTERM' | 'SIGKILL'): void {
+function kill({ pid }: { pid?: number | undefined }, signal: 'SIGTERM' | 'SIGKILL'): void {
   if (pid === undefined) return;
   try {
     process.kill(-pid, signal);

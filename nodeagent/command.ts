@@ -1,15 +1,17 @@
 /**
  * Runs the system's tools (runc, mount, umoci, …): argument arrays, never a shell, and an environment of
- * our own so that nothing in the agent's leaks into them. Node's own execFile: a library around it costs the agent
- * more than the fork (docs/design/0008).
+ * our own so that nothing in the agent's leaks into them. The start of a task uses start-command.ts instead.
  */
-import { execFile } from 'node:child_process';
 import { ApiError } from '../api/meta/api-error.ts';
+import { systemClock } from '../lib/clock.ts';
 
 export const toolEnvironment = {
   PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   LC_ALL: 'C',
 };
+
+/** For execa. Without `cleanup` it installs no signal handlers, and a tool finishes its work even if the agent exits. */
+export const toolOptions = { env: toolEnvironment, extendEnv: false, cleanup: false, reject: false } as const;
 
 export interface CommandOutcome {
   exitCode: number | undefined;
@@ -29,29 +31,58 @@ export interface CommandOptions {
   env?: Readonly<Record<string, string>>;
 }
 
-const maxOutputBytes = 64 * 2 ** 20;
+export const defaultTimeoutMs = 60_000;
+export const maxOutputBytes = 64 * 2 ** 20;
 
 /** Runs to the end and never throws for an exit code; a missing tool has exit code undefined. */
-export function tryCommand(
+export async function tryCommand(
   command: string,
   args: readonly string[],
-  { cwd, input, encoding = 'utf8', timeoutMs = 60_000, signal, env = toolEnvironment }: CommandOptions = {},
+  {
+    cwd,
+    input = '',
+    encoding = 'utf8',
+    timeoutMs = defaultTimeoutMs,
+    signal,
+    env = toolEnvironment,
+  }: CommandOptions = {},
 ): Promise<CommandOutcome> {
-  return new Promise((resolve) => {
-    const limits = { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: maxOutputBytes } as const;
-    const options = { cwd, env, signal, encoding, ...limits };
-    const child = execFile(command, args, options, (error, stdout, stderr) => {
-      const exitCode = error ? error.code : 0;
-      const why = error?.killed ? `ended after ${timeoutMs} ms` : (error?.message ?? '');
-      resolve({
-        exitCode: typeof exitCode === 'number' ? exitCode : undefined,
-        stdout,
-        stderr: stderr || why,
-      });
-    });
-    // Whoever ends without reading its input has no need of it.
-    child.stdin?.on('error', () => {}).end(input);
+  const { execa } = await import('execa');
+  const child = execa(command, args, {
+    ...toolOptions,
+    ...(cwd === undefined ? {} : { cwd }),
+    env,
+    input,
+    encoding: 'buffer',
+    stripFinalNewline: false,
+    maxBuffer: maxOutputBytes,
   });
+  let stopReason: string | undefined;
+  // execa's own timeout waits for the pipes to close, and a child of the tool may hold them open.
+  const stop = (reason: string, killSignal: NodeJS.Signals): void => {
+    if (child.pid !== undefined && child.kill(killSignal)) stopReason ??= reason;
+    child.stdout.destroy();
+    child.stderr.destroy();
+  };
+  const timer =
+    timeoutMs > 0
+      ? systemClock.after(timeoutMs, () => stop(`ended after ${timeoutMs} ms`, 'SIGKILL'))
+      : undefined;
+  const onAbort = (): void => stop('The operation was aborted', 'SIGTERM');
+  signal?.addEventListener('abort', onAbort, { once: true });
+  if (signal?.aborted) onAbort();
+  const result = await child;
+  timer?.cancel();
+  signal?.removeEventListener('abort', onAbort);
+  const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString(encoding);
+  const exitCode = stopReason !== undefined || result.isMaxBuffer ? undefined : result.exitCode;
+  const cause = result.cause instanceof Error ? result.cause.message : undefined;
+  const failure = stopReason ?? cause ?? `Command failed: ${[command, ...args].join(' ')}\n`;
+  return {
+    exitCode,
+    stdout: text(result.stdout),
+    stderr: text(result.stderr) || (exitCode === 0 ? '' : failure),
+  };
 }
 
 /** Gives the output; throws ApiError InternalError with what the tool said when it fails. */
@@ -60,7 +91,15 @@ export async function runCommand(
   args: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const { exitCode, stdout, stderr } = await tryCommand(command, args, options);
+  return outputOf(command, args, await tryCommand(command, args, options));
+}
+
+/** Throws ApiError InternalError if the tool has failed. */
+export function outputOf(
+  command: string,
+  args: readonly string[],
+  { exitCode, stdout, stderr }: CommandOutcome,
+): string {
   if (exitCode === 0) return stdout;
   throw new ApiError('InternalError', `${command} ${args[0] ?? ''}: ${stderr.trim() || `exit ${exitCode}`}`);
 }

@@ -5,14 +5,13 @@
  *   PUT /release?version=0.1.0+1a2b3c4   the archive is the body
  *   GET /release                         how that went (ReleaseOutcome)
  */
-import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { execa } from 'execa';
 import { ApiError } from '../api/meta/api-error.ts';
 import { type HttpServer, queryOf } from '../client/transport/http-server.ts';
+import { outputTo } from '../lib/output-to.ts';
 
 /** `outcome.json` beside the builds. */
 export interface ReleaseOutcome {
@@ -61,9 +60,15 @@ export class ReleaseRequests {
     const release = await takeRelease(archive, { directory: releasesIn(data), version });
     // That of an earlier try would pass for this one's.
     await rm(outcomeFile(data), { force: true });
+    const { execa } = await import('execa');
     const log = openSync(join(data, 'logs/upgrade.log'), 'a');
     const args = [join(programs.directory, 'cluster/releases/main.js'), ...machine, release];
-    spawn(programs.node, args, { detached: true, stdio: ['ignore', log, log], cwd: '/' }).unref();
+    execa(programs.node, args, {
+      detached: true,
+      reject: false,
+      stdio: outputTo(log),
+      cwd: '/',
+    }).unref();
     closeSync(log);
   }
 }
@@ -81,6 +86,7 @@ export async function takeRelease(
   const draft = `${release}.part`;
   await rm(draft, { recursive: true, force: true });
   await mkdir(draft, { recursive: true, mode: 0o755 });
+  const { execa } = await import('execa');
   const { exitCode, stderr } = await execa('tar', ['-xzf', '-', '-C', draft, '--no-same-owner'], {
     input: archive,
     reject: false,

@@ -2,6 +2,7 @@
  * A process by pid AND start time: a pid alone may by now be somebody else's. Nothing here is ever
  * signalled by name, or without its start time being checked first.
  */
+// Not execa: the call is synchronous, so execa could not be loaded on first use.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -6,7 +6,6 @@
  *
  * Invariant: etcd's data is unchanged until recovery.json exists, and every step after that can be repeated.
  */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { cp, open, readdir, rename, rm } from 'node:fs/promises';
@@ -22,6 +21,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logger.ts';
+import { outputTo } from '../../lib/output-to.ts';
 import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
 import {
   addressIn,
@@ -182,16 +182,20 @@ async function forceNewCluster(
   const member = { name, address: '127.0.0.1' };
   const args = memberArgs(member, { directory: home.store, pki: home.storePki, forceNewCluster: true });
   const logFile = join(home.logs, 'etcd.log');
+  const { execa } = await import('execa');
   const log = openSync(logFile, 'a');
   // It ends with this command, even if that is killed.
-  const etcd = spawn('setpriv', ['--pdeathsig', 'KILL', 'etcd', ...args], { stdio: ['ignore', log, log] });
+  const etcd = execa('setpriv', ['--pdeathsig', 'KILL', 'etcd', ...args], {
+    stdio: outputTo(log),
+    reject: false,
+    cleanup: false,
+    forceKillAfterDelay: false,
+  });
   closeSync(log);
   let hasEnded = false;
-  const ended = once(etcd, 'exit')
-    .catch(() => undefined)
-    .then(() => {
-      hasEnded = true;
-    });
+  const ended = etcd.then(() => {
+    hasEnded = true;
+  });
   try {
     const deadlineMs = clock.monotonicMs() + startMs;
     while (!(await withEtcd(context, [localEndpoint], hasQuorum))) {

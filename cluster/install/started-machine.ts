@@ -3,12 +3,12 @@
  * that runs already is told to read machine.json anew.
  */
 
-import { spawn } from 'node:child_process';
 import { existsSync, openSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { outputTo } from '../../lib/output-to.ts';
 import { endParts } from '../ended-parts.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
 import type { Installation } from '../part.ts';
@@ -88,7 +88,7 @@ async function startInBackground(home: MachineHome, { installation, clock }: Sta
   const { node, dist } = installation;
   const log = openSync(join(home.logs, 'supervisor.log'), 'a');
   const args = [join(dist, 'cluster/machines/main.js'), home.config, home.data, home.run];
-  const child = spawn(node, args, { detached: true, stdio: ['ignore', log, log], cwd: '/' });
+  const child = execa(node, args, { detached: true, reject: false, stdio: outputTo(log), cwd: '/' });
   child.unref();
   const isStarting = async (): Promise<boolean> =>
     child.pid !== undefined && child.exitCode === null && (await supervisorOf(home)) !== child.pid;

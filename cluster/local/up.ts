@@ -2,7 +2,6 @@
  * `gantry up`: from nothing, or from whatever is left of a cluster, to a running one. Every step can be
  * repeated; what already runs is left alone.
  */
-import { spawn } from 'node:child_process';
 import { openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,6 +12,7 @@ import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { outputTo } from '../../lib/output-to.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
@@ -197,9 +197,10 @@ async function startSupervisor({ home, root, clock }: UpContext): Promise<void> 
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
   const log = openSync(join(home.logs, 'supervisor.log'), 'a');
   const entry = join(root, 'dist/cluster/supervisor-main.js');
-  const child = spawn(process.execPath, [entry, home.name, join(home.directory, '..')], {
+  const child = execa(process.execPath, [entry, home.name, join(home.directory, '..')], {
     detached: true,
-    stdio: ['ignore', log, log],
+    reject: false,
+    stdio: outputTo(log),
     cwd: '/',
   });
   child.unref();

@@ -1,11 +1,9 @@
 /** Compressed files, told by their first bytes: names and media types are sometimes wrong. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createGunzip } from 'node:zlib';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { toolEnvironment } from '../command.ts';
+import { toolOptions } from '../command.ts';
 
 const magics = {
   gzip: '1f8b',
@@ -49,14 +47,15 @@ async function* unzipped(path: string): AsyncGenerator<Buffer> {
 
 /** Node knows the others' forms only in later versions. */
 async function* unpackedBy(tool: Compression, path: string): AsyncGenerator<Buffer> {
-  const child = spawn(tool, ['-dc', '--', path], {
-    env: toolEnvironment,
+  const { execa } = await import('execa');
+  const child = execa(tool, ['-dc', '--', path], {
+    ...toolOptions,
     stdio: ['ignore', 'pipe', 'ignore'],
+    buffer: false,
   });
-  const ended = once(child, 'close').catch(() => [undefined]);
   try {
     yield* child.stdout;
-    const [exitCode] = await ended;
+    const { exitCode } = await child;
     if (exitCode !== 0)
       throw new ApiError('BadRequest', `it is broken, or ${tool} is not installed on the node`);
   } finally {

@@ -4,7 +4,8 @@
  */
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { toolEnvironment, tryCommand } from '../command.ts';
+import { toolEnvironment } from '../command.ts';
+import { tryStartCommand } from '../start-command.ts';
 
 const cniVersion = '1.0.0';
 /** Where Debian's containernetworking-plugins puts them. */
@@ -35,7 +36,7 @@ export async function runPlugin(
   prevResult?: CniResult,
 ): Promise<CniResult | undefined> {
   const { command, containerId, netns, interfaceName } = call;
-  const { exitCode, stdout, stderr } = await tryCommand(join(pluginDirectory, config.type), [], {
+  const { exitCode, stdout, stderr } = await tryStartCommand(join(pluginDirectory, config.type), [], {
     env: {
       ...toolEnvironment,
       CNI_COMMAND: command,

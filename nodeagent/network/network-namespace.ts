@@ -2,12 +2,14 @@
  * Makes a network namespace, as a mounted file. One that belongs to a task's own users is made together with
  * their user namespace: who enters that (as `runc exec` does) may enter the network as well.
  */
+// Not execa: this runs at the start of a task (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
-import { runCommand, toolEnvironment } from '../command.ts';
+import { toolEnvironment } from '../command.ts';
 import { userRangeSize } from '../runtime/oci/id-mapping.ts';
 import type { UserRange } from '../runtime/runtime.ts';
+import { runStartCommand } from '../start-command.ts';
 
 export interface NetworkOwner {
   range: UserRange;
@@ -19,7 +21,7 @@ export interface NetworkOwner {
 export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): Promise<void> {
   await writeFile(path, '');
   if (!owner) {
-    await runCommand('unshare', [`--net=${path}`, 'true']);
+    await runStartCommand('unshare', [`--net=${path}`, 'true']);
     return;
   }
   await writeFile(owner.path, '');
@@ -34,8 +36,8 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
     const own = `/proc/${holder.pid}`;
     for (const map of ['uid_map', 'gid_map'])
       await writeFile(`${own}/${map}`, `0 ${owner.range.base} ${userRangeSize}`);
-    await runCommand('mount', ['--bind', `${own}/ns/user`, owner.path]);
-    await runCommand('mount', ['--bind', `${own}/ns/net`, path]);
+    await runStartCommand('mount', ['--bind', `${own}/ns/user`, owner.path]);
+    await runStartCommand('mount', ['--bind', `${own}/ns/net`, path]);
   } finally {
     holder.stdin.end();
   }

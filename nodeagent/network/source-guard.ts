@@ -17,6 +17,7 @@ import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop, type LoopOptions } from '../../lib/loop.ts';
 import { runCommand, tryCommand } from '../command.ts';
+import { tryStartCommand } from '../start-command.ts';
 import { type TaskLink, taskLinks } from './task-networks.ts';
 
 const name = 'gantry-sources';
@@ -135,7 +136,7 @@ export class SourceGuard {
     if (this.#problem !== undefined) return;
     await this.#turns.run(async () => {
       const input = `${linkElements(link).join('\n')}\n`;
-      const { exitCode } = await tryCommand('nft', ['-f', '-'], { input });
+      const { exitCode } = await tryStartCommand('nft', ['-f', '-'], { input });
       if (exitCode !== 0) await this.#putWhole();
     });
   }

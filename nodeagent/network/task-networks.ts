@@ -19,6 +19,7 @@ import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
+import { runStartCommand } from '../start-command.ts';
 import { allDone } from '../task/all-done.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, type FamilyWords, familyWords, wordsOf } from './ip-family.ts';
@@ -150,8 +151,13 @@ export class TaskNetworks {
     await this.remove(uid);
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     await makeNetworkNamespace(path, userRange && { range: userRange, path: users });
-    await runCommand('nsenter', [`--net=${path}`, 'ip', 'link', 'set', 'lo', 'up']);
-    await runCommand('nsenter', [`--net=${path}`, 'sysctl', '-eqw', ...ownSettings(this.#families(offline))]);
+    await runStartCommand('nsenter', [`--net=${path}`, 'ip', 'link', 'set', 'lo', 'up']);
+    await runStartCommand('nsenter', [
+      `--net=${path}`,
+      'sysctl',
+      '-eqw',
+      ...ownSettings(this.#families(offline)),
+    ]);
     const hasUsers = userRange !== undefined;
     const attached = offline ? nowhere : await this.#attach(uid, ports);
     const isLimited = !offline && hasRates(rates);

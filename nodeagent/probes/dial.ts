@@ -2,12 +2,11 @@
  * Connections to others than the task itself, for probes and hooks that name a host. They are made from the network of the task:
  * nobody reaches anything by them that the task could not ask itself.
  */
-import { spawn } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect, isIP } from 'node:net';
 import { Duplex } from 'node:stream';
-import { toolEnvironment } from '../command.ts';
+import { toolOptions } from '../command.ts';
 
 export interface Peer {
   host: string;
@@ -40,30 +39,30 @@ socket.once('error', ({ message }) => {
 
 async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promise<Duplex> {
   const args = [`--net=${network}`, process.execPath, '-e', relayTo(peer)];
-  const child = spawn('nsenter', args, {
-    env: toolEnvironment,
+  const { execa } = await import('execa');
+  const child = execa('nsenter', args, {
+    ...toolOptions,
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
-    signal,
+    buffer: false,
+    cancelSignal: signal,
     killSignal: 'SIGKILL',
   });
   const { stdin, stdout, stderr } = child;
-  const [, , , connected] = child.stdio;
-  if (!stdin || !stdout || !stderr || !connected) throw new Error('the relay has no streams');
+  // At once, because execa discards output that has no reader.
+  const stream = quiet(Duplex.from({ readable: stdout, writable: stdin }));
   let problem = '';
   stderr.on('data', (chunk: Buffer) => {
     problem += chunk.toString();
   });
-  // Killed because nobody waits for it any more, which is told below.
-  child.on('error', () => {});
-  const ended = once(child, 'close').then(() => {
-    throw new Error(problem || 'given up');
+  const ended = child.then(({ isCanceled, cause }) => {
+    if (isCanceled) throw new Error('The operation was aborted');
+    throw child.pid === undefined ? cause : new Error(problem || 'given up');
   });
   ended.catch(() => {});
-  await Promise.race([once(connected, 'data'), ended]);
-  const stream = Duplex.from({ readable: stdout, writable: stdin });
+  await Promise.race([once(child.stdio[3], 'data'), ended]);
   // The other side need not end the connection, and the relay waits for that.
   stream.once('close', () => child.kill('SIGKILL'));
-  return quiet(stream);
+  return stream;
 }
 
 /** Whoever reads or writes is told by that; what breaks when nobody does any more is no failure. */

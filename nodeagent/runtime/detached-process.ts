@@ -1,4 +1,5 @@
 /** A process that outlives the agent: in a session of its own, nobody waits for it. */
+// Not execa: this runs at the start of a task (docs/design/0008).
 import { type StdioOptions, spawn } from 'node:child_process';
 import { toolEnvironment } from '../command.ts';
 import { identify, type ProcessId } from './process-id.ts';

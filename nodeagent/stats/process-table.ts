@@ -1,4 +1,5 @@
 /** The processes of the machine, as far as they are needed to tell what a group of them uses. */
+// Not execa: the call is synchronous, so execa could not be loaded on first use.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { runCommand } from '../command.ts';
+import { runStartCommand } from '../start-command.ts';
 import { hasCode } from './system-errors.ts';
 
 const anyFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -97,5 +97,5 @@ export async function bindHandle(handle: FileHandle, place: string): Promise<voi
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });
   if ((await handle.stat()).isDirectory()) await mkdir(place);
   else await writeFile(place, '');
-  await runCommand('mount', ['--no-canonicalize', '--bind', handlePath(handle), place]);
+  await runStartCommand('mount', ['--no-canonicalize', '--bind', handlePath(handle), place]);
 }

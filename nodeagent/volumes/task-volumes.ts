@@ -13,9 +13,9 @@ import { rootCertificates } from '../../api/kinds/names.ts';
 import { pinsOf } from '../../api/kinds/tasks/task-settings.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
-import { runCommand } from '../command.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { BindMount } from '../runtime/runtime.ts';
+import { runStartCommand } from '../start-command.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
 import { type ConfigData, type ConfigKind, type ConfigSource, shownConfig } from './config-source.ts';
@@ -227,7 +227,7 @@ async function openTo(directory: string, group: number | undefined): Promise<voi
 async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
   const mounted = await mountsBelow(join(directory, '..'));
   if (mounted.includes(directory)) return;
-  await runCommand('mount', [
+  await runStartCommand('mount', [
     '-t',
     'tmpfs',
     '-o',

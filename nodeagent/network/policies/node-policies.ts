@@ -12,6 +12,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
+import { tryStartCommand } from '../../start-command.ts';
 import { type Addresses, allAddresses, type FamilyWords, familyWords, wordsOf } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
 import { decideTable, type LocalTask, type PolicyTable } from './decide-table.ts';
@@ -195,7 +196,8 @@ export class NodePolicies {
     const changes = before && tableChanges(before, table);
     const isPut =
       changes === '' ||
-      (changes !== undefined && (await tryCommand('nft', ['-f', '-'], { input: changes })).exitCode === 0);
+      (changes !== undefined &&
+        (await tryStartCommand('nft', ['-f', '-'], { input: changes })).exitCode === 0);
     if (!isPut) await runCommand('nft', ['-f', '-'], { input: wholeTable(table) });
     this.#tables.set(words, table);
   }

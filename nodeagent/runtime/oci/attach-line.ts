@@ -1,14 +1,14 @@
 /** Attaching through the container's supervisor: a command carries what comes in; what goes out is in the log. */
-import { execa } from 'execa';
 import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';
 
 /** `line` passes its own standard input on to the container's; absent: nobody is to write there. */
-export function attachBy(
+export async function attachBy(
   line: { command: string; args: string[] } | undefined,
   resize: Attachment['resize'],
-): Attachment {
-  const child = line && startInput(line);
+): Promise<Attachment> {
+  const { execa } = await import('execa');
+  const child = line && startInput(execa, line);
   const leave = async (): Promise<void> => {
     child?.kill('SIGKILL');
     await child;
@@ -16,7 +16,10 @@ export function attachBy(
   return { stdin: child?.stdin ?? null, resize, leave };
 }
 
-function startInput({ command, args }: { command: string; args: string[] }) {
+function startInput(
+  execa: typeof import('execa').execa,
+  { command, args }: { command: string; args: string[] },
+) {
   const child = execa(command, args, {
     env: toolEnvironment,
     extendEnv: false,

@@ -2,6 +2,7 @@
  * conmon: the small process that stands over one container. It makes the container through runc, keeps
  * its log and writes its exit file; its parent is pid 1, so it and the container outlive the agent.
  */
+// Not execa: this runs at the start of a task (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';

@@ -5,6 +5,7 @@
  * Invariant: a process of its own reads it. A reader that ended halfway would make the container fail, and an agent
  * may be killed at any moment.
  */
+// Not execa: this runs at the start of a task (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { toolEnvironment } from '../../command.ts';

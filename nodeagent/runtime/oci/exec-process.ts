@@ -3,6 +3,7 @@
  *
  * Invariant: after `kill` resolves no process of the command is left, and after `exited` none of its files.
  */
+// Not execa: the output is read later, and execa discards output that has no reader yet.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';

@@ -10,6 +10,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../../lib/errors.ts';
 import { runCommand } from '../../command.ts';
+import { runStartCommand } from '../../start-command.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { UserRange } from '../runtime.ts';
 
@@ -54,7 +55,7 @@ export async function mountMapped({ base }: UserRange, mounts: readonly MappedMo
     source,
     target,
   ]);
-  await runCommand('perl', ['-e', script, String(base), String(userRangeSize), ...words]);
+  await runStartCommand('perl', ['-e', script, String(base), String(userRangeSize), ...words]);
 }
 
 /** Why containers cannot have users of their own here, tried rather than guessed; undefined when they can. */

@@ -4,8 +4,8 @@
  */
 import { chmod, chown, mkdir, readdir, stat } from 'node:fs/promises';
 import { join, posix } from 'node:path';
-import { runCommand } from '../../command.ts';
 import { followLinks } from '../../images/image-files.ts';
+import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot } from '../runtime.ts';
 
 /** What is at or below a mount of the task's own stays there, where it outlives the container. */
@@ -35,7 +35,7 @@ async function fill(volume: string, from: string): Promise<void> {
   const found = await stat(from).catch(() => undefined);
   if (!found?.isDirectory()) return;
   if ((await readdir(from)).length > 0) {
-    await runCommand('cp', ['--archive', '--reflink=auto', '--', `${from}/.`, volume]);
+    await runStartCommand('cp', ['--archive', '--reflink=auto', '--', `${from}/.`, volume]);
     return;
   }
   await chown(volume, found.uid, found.gid);

@@ -5,7 +5,7 @@
 import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runCommand } from '../../command.ts';
+import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
 import { type MappedMount, mountMapped } from './id-mapping.ts';
 
@@ -79,7 +79,7 @@ async function mountOverlay(image: string, { bundle, mounts, userRange }: RootPl
   for (const directory of [upper, work, merged]) await mkdir(directory, { mode: 0o755 });
   if (userRange) await chown(upper, userRange.base, userRange.base);
   const options = `lowerdir=${image},upperdir=${upper},workdir=${work}`;
-  await runCommand('mount', ['-t', 'overlay', 'overlay', '-o', options, merged]);
+  await runStartCommand('mount', ['-t', 'overlay', 'overlay', '-o', options, merged]);
   return merged;
 }
 

@@ -1,0 +1,52 @@
+/**
+ * Runs the tools that the start of a task calls, with the same results as command.ts. It uses Node's `execFile`, because
+ * execa costs the agent more CPU time per call than the fork itself (docs/design/0008).
+ */
+import { execFile } from 'node:child_process';
+import {
+  type CommandOptions,
+  type CommandOutcome,
+  defaultTimeoutMs,
+  maxOutputBytes,
+  outputOf,
+  toolEnvironment,
+} from './command.ts';
+
+/** Like `tryCommand`. */
+export function tryStartCommand(
+  command: string,
+  args: readonly string[],
+  {
+    cwd,
+    input,
+    encoding = 'utf8',
+    timeoutMs = defaultTimeoutMs,
+    signal,
+    env = toolEnvironment,
+  }: CommandOptions = {},
+): Promise<CommandOutcome> {
+  return new Promise((resolve) => {
+    const limits = { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: maxOutputBytes } as const;
+    const options = { cwd, env, signal, encoding, ...limits };
+    const child = execFile(command, args, options, (error, stdout, stderr) => {
+      const exitCode = error ? error.code : 0;
+      const why = error?.killed ? `ended after ${timeoutMs} ms` : (error?.message ?? '');
+      resolve({
+        exitCode: typeof exitCode === 'number' ? exitCode : undefined,
+        stdout,
+        stderr: stderr || why,
+      });
+    });
+    // A tool may exit without reading its input.
+    child.stdin?.on('error', () => {}).end(input);
+  });
+}
+
+/** Like `runCommand`. */
+export async function runStartCommand(
+  command: string,
+  args: readonly string[],
+  options: CommandOptions = {},
+): Promise<string> {
+  return outputOf(command, args, await tryStartCommand(command, args, options));
+}
