@@ -1,6 +1,7 @@
 /**
- * Runs a program of the operator: one of those that whoever starts the controllers has put into a directory for this, with
- * an argument array and an environment of its own. No shell, and nothing that the API could point elsewhere.
+ * Runs a program from a directory that the cluster operator has designated with a flag. The program gets an
+ * argument array and a clean environment. No shell is involved, and API objects cannot select a program
+ * outside that directory.
  */
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
@@ -11,12 +12,12 @@ import { messageOf } from '../lib/errors.ts';
 import { maxAnswerBytes, wordsOf } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {
-  /** Which the operator has named. */
+  /** The directory that the operator has designated for these programs. */
   directory: string;
-  /** The program's file name, and its arguments. */
+  /** The program's file name, followed by its arguments. */
   command: readonly string[];
   environment: Readonly<Record<string, string>>;
-  /** As JSON on its standard input. */
+  /** The value to write to the program's standard input, as JSON. */
   input: unknown;
   timeoutMs: number;
   signal: AbortSignal;
@@ -24,32 +25,41 @@ export interface ProgramCall {
 
 export type ProgramAnswer = { ok: true; text: string } | { ok: false; message: string };
 
-/** Between the request to end and its enforcement. */
+/** The time between SIGTERM and SIGKILL. */
 const graceMs = 3_000;
-/** From the end of a program to that of its output, which others may hold open. */
+/**
+ * How long to wait for remaining output after the program exits. Its child processes may keep the pipes open.
+ */
 const lastWordsMs = 500;
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** What keeps it from being run: what the operator has to do. `flag`: names the directory. */
+/**
+ * Checks that the program can be run. If not, returns a message that tells the operator how to fix it. `flag`
+ * is the command line flag that sets the directory.
+ */
 export async function programProblem(
   { directory, flag }: { directory: string | undefined; flag: string },
   [program = '']: readonly string[],
 ): Promise<string | undefined> {
   if (directory === undefined)
-    return `the controllers run no programs: start them with ${flag} <directory>, and put ${program} there`;
+    return `cannot run ${program}: no program directory is configured; start the controllers with ${flag} <directory>, and put the program there`;
   const file = join(directory, program);
   const facts = await stat(file).catch(() => undefined);
-  if (!facts?.isFile()) return `there is no program ${program} in ${directory}, where the controllers run`;
+  if (!facts?.isFile())
+    return `program ${program} not found in ${directory} on the machine that runs the controllers`;
   if ((facts.mode & 0o002) !== 0)
-    return `${file} is not run, as everybody may write to it: chmod o-w ${file}`;
+    return `refusing to run ${file} because it is world-writable; run: chmod o-w ${file}`;
   const isExecutable = await access(file, constants.X_OK).then(
     () => true,
     () => false,
   );
-  return isExecutable ? undefined : `${file} may not be executed: chmod +x ${file}`;
+  return isExecutable ? undefined : `${file} is not executable; run: chmod +x ${file}`;
 }
 
-/** Never rejects. What it starts in the background outlives it only if it succeeds. */
+/**
+ * Runs the program and returns its result. Never rejects. On a timeout or abort, the program's background
+ * processes are killed with it.
+ */
 export async function runProgram({
   directory,
   command,
@@ -73,7 +83,7 @@ export async function runProgram({
     const [output, errors] = [new LastBytes(), new LastBytes()];
     child.stdout.on('data', (chunk: Buffer) => output.add(chunk));
     child.stderr.on('data', (chunk: Buffer) => errors.add(chunk));
-    // Whoever ends without reading its input has no need of it.
+    // Ignore write errors: the program may exit without reading its input.
     child.stdin.on('error', () => {}).end(JSON.stringify(input));
     let ended: string | undefined;
     const end = (why: string): void => {
@@ -81,20 +91,20 @@ export async function runProgram({
       kill(child, 'SIGTERM');
       systemClock.after(graceMs, () => kill(child, 'SIGKILL'));
     };
-    const timer = systemClock.after(timeoutMs, () => end(`did not end within ${timeoutMs / 1000} s`));
-    const onAbort = (): void => end('was ended with the controllers');
+    const timer = systemClock.after(timeoutMs, () => end(`timed out after ${timeoutMs / 1000} s`));
+    const onAbort = (): void => end('was terminated because the controllers are stopping');
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();
     const finish = (answer: ProgramAnswer): void => {
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
-      // What it has started may hold them open for as long as it likes.
+      // Close the pipes, because the program's child processes could keep them open indefinitely.
       for (const stream of [child.stdout, child.stderr]) stream.destroy();
       resolve(answer);
     };
     const judge = (code: number | null, by: string | null): void => {
       const isDone = code === 0 && ended === undefined;
-      const how = ended ?? (by ? `was ended by ${by}` : `failed with exit code ${code}`);
+      const how = ended ?? (by ? `was killed by ${by}` : `failed with exit code ${code}`);
       const words = wordsOf(errors.text) || wordsOf(output.text);
       const failure = { ok: false, message: `${program} ${how}${words && `: ${words}`}` } as const;
       finish(isDone ? { ok: true, text: output.text } : failure);
@@ -106,22 +116,22 @@ export async function runProgram({
       return;
     }
     child.once('close', judge);
-    // What it has said may still be on its way.
+    // The program's last output may arrive after the exit event.
     child.once('exit', (code, by) => void systemClock.after(lastWordsMs, () => judge(code, by)));
   });
 }
 
-/** With all that it has started. */
+/** Sends the signal to the program's whole process group. */
 function kill({ pid }: { pid?: number | undefined }, signal: 'SIGTERM' | 'SIGKILL'): void {
   if (pid === undefined) return;
   try {
     process.kill(-pid, signal);
   } catch {
-    // Gone.
+    // The process group has already exited.
   }
 }
 
-/** The end of what somebody says: there stands what went wrong. */
+/** Retains only the tail of a program's output, where the error message usually is. */
 class LastBytes {
   #bytes = Buffer.alloc(0);
 

@@ -108,7 +108,7 @@ test('a policy that selects tasks on the network of their node says so once', as
     const { items } = await plane.client.list(Event, { namespace: 'default' });
     return items.map(({ reason, count, message }) => ({ reason, count, message }));
   };
-  const told = [{ reason: 'SharedNetwork', count: 1, message: expect.stringContaining('such as a:') }];
+  const told = [{ reason: 'SharedNetwork', count: 1, message: expect.stringContaining('such as a;') }];
   await vi.waitFor(async () => expect(await events()).toEqual(told), patience);
   await run('b', '192.0.2.1', { hostNetwork: true });
   await run('c', '10.64.0.1');

@@ -182,7 +182,7 @@ test.each([
   ],
   [{ clusterCidr: 'fd00::/96' }, /--node-cidr-mask-size-ipv6: must be an integer between 96/],
   [{ nodeCidrMaskSize: '11' }, /--node-cidr-mask-size: must be an integer between 12/],
-  [{ nodeCidrMaskSize: '30' }, /to 29, not 30/],
+  [{ nodeCidrMaskSize: '30' }, /and 29, but is 30/],
   [{ nodeCidrMaskSize: 'x' }, /--node-cidr-mask-size/],
   [{ clusterCidr: '10.0.0.0/8', nodeCidrMaskSize: '28' }, /more than 65536 node subnets/],
 ])('%j is refused by the name of the flag', (given, message) => {
