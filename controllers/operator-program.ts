@@ -7,6 +7,7 @@ import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { systemClock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { maxAnswerBytes, wordsOf } from './node-pool/provider/request.ts';
@@ -60,7 +61,7 @@ export async function programProblem(
  * Runs the program and returns its result. Never rejects. On a timeout or abort, the program's background
  * processes are killed with it.
  */
-export async function runProgram({
+export function runProgram({
   directory,
   command,
   environment,
@@ -69,7 +70,6 @@ export async function runProgram({
   signal,
 }: ProgramCall): Promise<ProgramAnswer> {
   const [program = '', ...args] = command;
-  const { execa } = await import('execa');
   return new Promise((resolve) => {
     const env = { PATH: path, HOME: homedir(), LANG: 'C.UTF-8', ...environment };
     const child = execa(join(directory, program), args, {
@@ -94,7 +94,6 @@ export async function runProgram({
     const timer = systemClock.after(timeoutMs, () => end(`timed out after ${timeoutMs / 1000} s`));
     const onAbort = (): void => end('was terminated because the controllers are stopping');
     signal.addEventListener('abort', onAbort, { once: true });
-    if (signal.aborted) onAbort();
     const finish = (answer: ProgramAnswer): void => {
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
