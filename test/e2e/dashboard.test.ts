@@ -98,7 +98,7 @@ it('shows the jobs, and what waits for what', async () => {
   await page.getByRole('row', { name: 'default/greeter Batch 1/1' }).waitFor();
   await page.getByText('insufficient cpu').first().waitFor();
   await page.getByRole('link', { name: 'huge-0-0' }).click();
-  await page.getByText('if it asked for cpu <=').waitFor();
+  await page.getByText('if it requested cpu <=').waitFor();
 });
 
 it('shows what each container of a task has written', async () => {

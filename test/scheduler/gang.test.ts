@@ -207,7 +207,7 @@ describe('against the API server', () => {
     const pending = await cell.cluster.until(async () => (await cell.task('a-1')).status.pending);
     expect(pending).toMatchObject({
       reason: 'WaitingForGang',
-      message: expect.stringContaining('2 of them are there'),
+      message: expect.stringContaining('but only 2 exist'),
     });
     await cell.createTask('a-2', member('a', 3));
     await cell.cluster.until(async () => (await cell.boundTasks()).length === 3);

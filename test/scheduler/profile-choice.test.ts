@@ -43,8 +43,8 @@ it('a curve of utilisation can be scored by', async () => {
 it.each([
   ['extends: fastest', 'extends must be one of pack, spread'],
   ['weights: {NodePorts: 1}', 'weights.NodePorts must be the weight of a scoring plugin'],
-  ['weights: {BestFit: -1}', 'weights.BestFit must be a whole number'],
-  ['wieghts: {}', 'wieghts must be left out'],
+  ['weights: {BestFit: -1}', 'weights.BestFit must be a non-negative integer'],
+  ['wieghts: {}', 'wieghts must be removed'],
   ['requestedToCapacityRatio: {shape: 5}', 'requestedToCapacityRatio.shape must be a list'],
   ['plugins: absent.ts', 'absent.ts'],
   ['[1]', 'the file must be a map'],

@@ -212,7 +212,7 @@ describe('a spread task', () => {
   it('that fits nowhere says which constraint and of how many nodes', () => {
     const cell = cellWith({ 'node-a': 2 }, { 'node-a': { labels: { zone: 'zone1' } }, 'node-c': {} });
     expect(cell.answer({ labels: foo, topologySpreadConstraints: [over('zone', { minDomains: 2 })] })).toBe(
-      '0/2 nodes are available: 1 violating topology spread over zone (maxSkew 1), 1 missing topology label zone',
+      '0/2 nodes are available: 1 missing topology label zone, 1 violating topology spread over zone (maxSkew 1)',
     );
   });
 

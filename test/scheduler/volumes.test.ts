@@ -140,9 +140,12 @@ describe('a task with claims', () => {
   });
 
   it.each([
-    ['does not exist', undefined],
+    ['not found', undefined],
     ['is unbound and has no StorageClass that provisions local volumes', { storageClassName: 'fast' }],
-    ['asks for a volume of many nodes', { accessModes: ['ReadWriteMany' as const] }],
+    [
+      'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support',
+      { accessModes: ['ReadWriteMany' as const] },
+    ],
     ['wants a block device, and nodes give none', { volumeMode: 'Block' as const }],
     ['is waiting to be bound to the volume in spec.volumeName', { volumeName: 'somewhere' }],
   ])('waits while the claim %s', (problem, spec) => {
@@ -157,7 +160,7 @@ describe('a task with claims', () => {
     cell.state.claims.setVolume(volumeOf('own', 'n1'));
     cell.run('holder', 'n1', mounts('own'));
     expect(cell.answer(mounts('own'))).toContain(
-      'claim own is ReadWriteOncePod and already in use by another task',
+      'PersistentVolumeClaim "own" is ReadWriteOncePod and already in use by another task',
     );
     cell.state.removeTask('uid-of-holder');
     expect(cell.answer(mounts('own'))).toBe('n1');
@@ -226,7 +229,7 @@ describe('a scheduler', () => {
   it('places all tasks of a new claim on one node, and one that came before its claim once that is there', async () => {
     for (const name of ['a', 'b', 'c']) await cell.createTask(name, mounts('data'));
     await cell.cluster.until(
-      async () => (await cell.task('c')).status.pending?.message.includes('does not exist') ?? false,
+      async () => (await cell.task('c')).status.pending?.message.includes('not found') ?? false,
     );
     await createClaim('data');
     await cell.cluster.until(async () => (await cell.boundTasks()).length === 3);

@@ -152,7 +152,7 @@ test('it says why a task waits', async () => {
   await createTask('huge', '100');
   expect(await why('huge')).toMatchObject({
     fits: false,
-    counterfactuals: [{ text: 'if it asked for cpu <= 8', node: 'n1' }],
+    counterfactuals: [{ text: 'if it requested cpu <= 8', node: 'n1' }],
   });
   await createTask('large', '8');
   expect(await why('large')).toMatchObject({

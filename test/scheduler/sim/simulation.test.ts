@@ -172,8 +172,8 @@ it('the chart of a nearly empty cell over months can be read', () => {
 describe('traces that are no good', () => {
   it.each([
     ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a non-negative integer'],
-    ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a quantity'],
-    ['[{"arrival":1,"cpu":"-"}]', 'trace:2: cpu: "-" is not a quantity'],
+    ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a valid quantity'],
+    ['[{"arrival":1,"cpu":"-"}]', 'trace:2: cpu: "-" is not a valid quantity'],
     ['{"a":1}', 'trace: must contain a JSON array or an object with an "items" array'],
     ['[{"kind":"Node"}]', 'trace: contains an item that is not a valid Task object'],
     ['{', 'trace: '],

@@ -103,6 +103,6 @@ describe('a plan', () => {
       ['n2', 'default/b'],
     ]);
     const [larger] = planTasks(cell, ranks.slice(0, 1));
-    expect(larger && larger.node === undefined && larger.explanation.message).toContain('1 of them is there');
+    expect(larger && larger.node === undefined && larger.explanation.message).toContain('but only 1 exists');
   });
 });

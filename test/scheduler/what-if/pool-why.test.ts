@@ -26,7 +26,7 @@ describe('a task that fits nowhere', () => {
   it('hears which machine is on its way, and since when', () => {
     const machines = [{ id: 'big-1', phase: 'Arriving' as const, since: '2030-01-01T00:00:20Z' }];
     expect(why('8', [poolOf('small', '4'), poolOf('big', '16', { arriving: 1, machines })])).toBe(
-      'waiting for a new machine from node pool "big", since 2030-01-01T00:00:20Z (40 s ago)',
+      'waiting for a new machine from node pool "big", requested at 2030-01-01T00:00:20Z (40 s ago)',
     );
   });
 
@@ -52,7 +52,7 @@ describe('a task that fits nowhere', () => {
       'no node pool can run this task: p0, p1, p2, p3, p4 and 95 more (insufficient cpu)',
     );
     expect(why('8', pools)).toMatch(
-      /^node pool "p7" can run this task and will start provisioning[^;]*;[^;]*;[^;]*; 97 more node pools could run this task$/,
+      /^node pool "p7" can run this task and will start provisioning[^;]*(;[^;]*; raise spec\.max){2}; 97 more node pools could run this task$/,
     );
   });
 
