@@ -104,11 +104,11 @@ test('no program is run that the operator has not put there, and the pool says w
   await createPool({ command: ['machines'] }, { min: 1 });
   await says(
     'Provisioned',
-    /^NoProvider: .*start them with --machine-providers <directory>, and put machines there$/,
+    /^NoProvider: cannot run machines: .*start the controllers with --machine-providers <directory>, and put the program there$/,
   );
   await plane.stopControllers();
   plane.startControllers(undefined, { machineProviders: directory });
-  await says('Provisioned', /^NoProvider: there is no program machines in /);
+  await says('Provisioned', /^NoProvider: program machines not found in /);
   expect((await pool()).status.machines).toEqual([]);
   await plane.client.delete(NodePool, { name: 'big' });
   await eventually('its end', async () => (await plane.client.list(NodePool)).items.length === 0);
@@ -128,7 +128,7 @@ test('a program that hangs is ended with all that it has started', async () => {
   await program(`sleep 1000 & echo $! > ${directory}/log; wait`);
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'], timeout: '1s' }, { min: 1 });
-  await says('Provisioned', /^ProviderFails: .* did not end within 1 s$/);
+  await says('Provisioned', /^ProviderFails: .* timed out after 1 s$/);
   const [pid] = await log();
   await eventually('its end', () => {
     try {
