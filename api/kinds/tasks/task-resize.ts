@@ -65,7 +65,7 @@ export function resizeCauses(next: TaskSpec, old: TaskSpec): Cause[] {
       : [
           forbidden(
             'spec',
-            `a resize may not change the QoS class of the task (from ${classes[0]} to ${classes[1]})`,
+            `a resize may not change the QoS class of the task from ${classes[0]} to ${classes[1]}`,
           ),
         ];
   return [...causes, ...inits, ...sameClass];
