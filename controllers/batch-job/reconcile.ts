@@ -1,7 +1,8 @@
 /**
- * The controller of Jobs of batch/v1: keeps a Gantry Job in step with each, and brings back into its status what became of
- * the pods. The job controller alone makes tasks. While a job that has never begun is suspended, there is no Gantry Job
- * yet: who queues such jobs may still say where their pods are to run.
+ * The controller for batch/v1 Jobs. It keeps a Gantry Job in sync with each batch/v1 Job and copies the pods'
+ * results into the batch/v1 status. Only the Gantry job controller creates tasks. A job that is suspended and
+ * has never started has no Gantry Job yet, so that an external queueing controller can still change where its
+ * pods will run.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -53,7 +54,10 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
   return leftMs !== undefined && leftMs > 0 ? { requeueAfterMs: leftMs } : undefined;
 }
 
-/** Undefined: it stays. */
+/**
+ * Returns the time until ttlSecondsAfterFinished expires, or undefined if the job has no TTL or has not
+ * finished.
+ */
 function lifetimeLeftMs({ spec, status }: BatchJob, nowMs: number): number | undefined {
   if (spec.ttlSecondsAfterFinished === undefined) return undefined;
   const end = ['Complete', 'Failed'].flatMap((type) => conditionOf(status.conditions, type) ?? [])[0];

@@ -1,4 +1,6 @@
-/** What a Job of batch/v1 says of its pods, in Kubernetes' words. Pure: from the Gantry Job that keeps them. */
+/**
+ * Computes the status of a batch/v1 Job from the status of the Gantry Job that runs its pods. Pure functions.
+ */
 import type { BatchJob, Job } from '../../api/kinds/resources.ts';
 import {
   type Condition,
@@ -15,14 +17,14 @@ type Status = BatchJob['status'];
 export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs: number): Status {
   const { spec, status: before } = batchJob;
   const { replicas = 0, readyReplicas = 0, terminating = 0, succeeded = 0 } = status;
-  // Those that were ended with the job count, too.
+  // Pods that were aborted because the job finished also count as failed.
   const failed = (status.failed ?? 0) + (status.aborted ?? 0);
   const conditions = conditionsOf(batchJob, status, nowMs);
   const startTime = status.startTime ?? before.startTime;
   const isComplete = isConditionTrue(conditions, 'Complete');
   const completionTime = before.completionTime ?? (isComplete ? timestamp(nowMs) : undefined);
   return {
-    // Kubernetes leaves these out where there are none.
+    // Kubernetes omits these counts when they are zero.
     ...Object.fromEntries(
       Object.entries({ active: replicas, succeeded, failed }).filter(([, count]) => count > 0),
     ),
@@ -41,12 +43,12 @@ export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs:
   };
 }
 
-/** `0-1,3-5` is `0,1,3-5` there. */
+/** Formats index ranges as Kubernetes does, listing a range of two as a pair: `0-1,3-5` becomes `0,1,3-5`. */
 function withPairs(ranges: string): string {
   return ranges.replaceAll(/(\d+)-(\d+)/g, (range, from, to) => (to - from === 1 ? `${from},${to}` : range));
 }
 
-/** Events that a new status is worth. */
+/** Returns the events to record for the conditions that changed between the old status and the new one. */
 export function newsIn({ conditions = [] }: Status, before: Status): Happening[] {
   return conditions.flatMap((condition): Happening[] => {
     const { type, status, reason = type, message = '' } = condition;
@@ -80,7 +82,7 @@ function conditionsOf(
     const { reason = end.type, message = '' } = end;
     const told = { status: 'True', reason, message: messages[reason] ?? message } as const;
     set({ type: end.type === 'Complete' ? 'SuccessCriteriaMet' : 'FailureTarget', ...told });
-    // Over is what has no pods left that may run.
+    // Set Complete or Failed only once no pod is running or terminating.
     if (replicas + terminating === 0) set({ type: end.type, ...told });
   } else if (spec.suspend)
     set({ type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' });

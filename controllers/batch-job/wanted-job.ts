@@ -1,4 +1,7 @@
-/** The Gantry Job that a Job of batch/v1 wants: the same fields, and the template in a task's words. Pure. */
+/**
+ * Builds the desired Gantry Job for a batch/v1 Job: copies the common fields and converts the pod template to
+ * a task template. Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { BatchJob, Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
@@ -11,7 +14,7 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   const { completionMode, podFailurePolicy, podReplacementPolicy, successPolicy, backoffLimitPerIndex } =
     spec;
   const template = taskTemplateOf(belongingTo(batchJob, spec.template), haveNetworks);
-  // Where the Gantry Job has another name, its pods have not.
+  // Pod hostnames are based on the batch/v1 Job's name, even if the Gantry Job has a different name.
   const hostname = completionMode === 'Indexed' && !metadata.name.includes('.') ? metadata.name : undefined;
   return {
     type: 'Batch',
@@ -25,13 +28,16 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   } as JobSpec;
 }
 
-/** What is to change in a job that is there; undefined when it is as it should be. */
+/** Returns the updated spec for an existing Gantry Job, or undefined if the job is already up to date. */
 export function changedJobSpec(batchJob: BatchJob, { spec }: Job): JobSpec | undefined {
   const wanted = { ...spec, ...changingFields(batchJob) };
   return isDeepStrictEqual(spec, withoutUnset(wanted)) ? undefined : (wanted as JobSpec);
 }
 
-/** All others stay as they were when it began. Its ttlSecondsAfterFinished is that of the batch/v1 Job alone. */
+/**
+ * Returns the fields that stay in sync after the Gantry Job is created; all other fields keep their initial
+ * values. ttlSecondsAfterFinished is not copied, because it applies only to the batch/v1 Job.
+ */
 function changingFields({ spec }: BatchJob) {
   const { parallelism, completions, backoffLimit, maxFailedIndexes, suspend, activeDeadlineSeconds } = spec;
   const deadline = activeDeadlineSeconds === undefined ? undefined : Math.max(1, activeDeadlineSeconds);

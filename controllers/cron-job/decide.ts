@@ -1,8 +1,10 @@
 /**
- * What a cron job wants at a moment: which job to start, which to delete, and its status. Pure.
+ * Decides which job a CronJob starts, which jobs it deletes, and what its status is at a given time. Pure
+ * functions.
  *
- * Of times that were missed (suspended, no controller, the last job still running) only the last one is made up for. The
- * status remembers it, so a job that has been deleted meanwhile is not started twice.
+ * If several scheduled times were missed (the CronJob was suspended, the controller was down, or the previous
+ * job was still running), only the latest runs. The status records that time, so a job that has since been
+ * deleted is not started twice.
  */
 import { lastTime, nextTime, type Schedule } from '../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -10,13 +12,13 @@ import type { BatchCronJob } from '../../api/kinds/resources.ts';
 import { type Condition, conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 
-/** A CronJob, of gantry.dev or of batch/v1. */
+/** The fields that a gantry.dev CronJob and a batch/v1 CronJob have in common. */
 export interface Scheduled extends KubeObject {
   spec: Omit<BatchCronJob['spec'], 'jobTemplate'>;
   status: Omit<BatchCronJob['status'], 'active'> & { lastFailure?: Failure };
 }
 
-/** A job that failed, or was never started. */
+/** Describes a scheduled job that failed or was never started. */
 export interface Failure {
   job: string;
   time: string;
@@ -24,34 +26,34 @@ export interface Failure {
   message: string;
 }
 
-/** The reason of one that was not started in time. */
+/** The reason reported for a job that missed its starting deadline. */
 export const missReason = 'MissSchedule';
 
-/** One of its jobs. */
+/** A job that a CronJob created. */
 export interface Started extends KubeObject {
   status: { conditions?: Condition[]; completionTime?: string };
 }
 
 export interface CronDecision<J extends Started> {
-  /** The time on the schedule to start a job for; ms since the epoch. */
+  /** The scheduled time to start a job for, in milliseconds since the epoch. */
   startMs?: number;
-  /** Time has come, and the job is not started: why. */
+  /** Set if a job is due but is not being started; explains why. */
   skipped?: { reason: typeof missReason | 'JobAlreadyActive'; message: string; dueMs: number };
-  /** To make room for the new one. */
+  /** Running jobs to delete before the new job starts (concurrencyPolicy Replace). */
   replaced: readonly J[];
-  /** Ended, and beyond what is kept. */
+  /** Finished jobs that exceed the history limits and should be deleted. */
   outdated: readonly J[];
-  /** Those that have not ended, but for what is decided here. */
+  /** The unfinished jobs, before this decision starts or deletes any. */
   active: readonly J[];
-  /** As of before what is decided here. */
+  /** The last schedule time and last success time, before this decision is applied. */
   times: Scheduled['status'];
-  /** The last of its jobs that failed or was left out, if any is known. */
+  /** The most recent job that failed or missed its starting deadline, if any. */
   failure?: Failure;
-  /** When the next job is due. */
+  /** The time when the next job is due, in milliseconds since the epoch. */
   nextMs?: number;
 }
 
-/** `jobs` are its own. */
+/** Decides what to do for a CronJob at `nowMs`. `jobs` are the jobs that the CronJob owns. */
 export function decideCron<J extends Started>(
   cronJob: Scheduled,
   jobs: readonly J[],
@@ -76,7 +78,10 @@ export function decideCron<J extends Started>(
   };
 }
 
-/** The same for the same time: whoever starts it a second time finds it there. */
+/**
+ * Returns the job name for a scheduled time. The name is deterministic, so a second attempt to start the same
+ * run finds that the job already exists.
+ */
 export function jobNameAt({ metadata }: KubeObject, scheduledMs: number): string {
   return `${metadata.name}-${Math.floor(scheduledMs / 60_000)}`;
 }
@@ -95,17 +100,17 @@ function whatIsDue<J extends Started>(
   const afterMs = Date.parse(status.lastScheduleTime ?? metadata.creationTimestamp ?? '') || 0;
   const dueMs = spec.suspend ? undefined : lastTime(scheduleOf(cronJob), { afterMs, untilMs: nowMs });
   if (dueMs === undefined) return { replaced: [] };
-  // It was started, and only the cache has no status yet that says so.
+  // The job was already started, but the cached CronJob status does not show it yet.
   if (jobs.some((job) => job.metadata.name === jobNameAt(cronJob, dueMs))) return { replaced: [] };
   const active = jobs.filter((job) => !isFinished(job));
   const { startingDeadlineSeconds = Number.POSITIVE_INFINITY, concurrencyPolicy } = spec;
   const when = timestamp(dueMs);
   if (nowMs - dueMs > startingDeadlineSeconds * 1000) {
-    const message = `the job of ${when} was not started within ${startingDeadlineSeconds} s, and is left out`;
+    const message = `skipped the job scheduled for ${when}: it was not started within ${startingDeadlineSeconds} s (startingDeadlineSeconds)`;
     return { replaced: [], skipped: { reason: missReason, message, dueMs } };
   }
   if (concurrencyPolicy === 'Forbid' && active.length > 0) {
-    const message = `the job of ${when} waits for ${active[0]?.metadata.name}, which has not ended`;
+    const message = `the job scheduled for ${when} is waiting for job ${active[0]?.metadata.name} to finish (concurrencyPolicy is Forbid)`;
     return { replaced: [], skipped: { reason: 'JobAlreadyActive', message, dueMs } };
   }
   return { startMs: dueMs, replaced: concurrencyPolicy === 'Replace' ? active : [] };
@@ -123,7 +128,10 @@ function outdatedOf<J extends Started>({ spec }: Scheduled, jobs: readonly J[]):
   ];
 }
 
-/** By the times in their names: two may end in the same second. */
+/**
+ * Sorts jobs newest first by the scheduled time in their names. Used as a tiebreaker when two jobs finish in
+ * the same second.
+ */
 function laterFirst({ metadata: left }: Started, { metadata: right }: Started): number {
   return right.name.localeCompare(left.name, 'en', { numeric: true });
 }
@@ -158,7 +166,10 @@ function lastFailure(
     .reduce<Failure | undefined>((last, next) => (last && last.time >= next.time ? last : next), undefined);
 }
 
-/** A batch/v1 Job that failed says so in its condition alone. */
+/**
+ * Returns the time when a job finished. A failed batch/v1 Job has no completionTime, so its Failed condition
+ * is used instead.
+ */
 function endOf({ status: { completionTime, conditions } }: Started): number {
   return Date.parse(completionTime ?? conditionOf(conditions, 'Failed')?.lastTransitionTime ?? '') || 0;
 }

@@ -1,4 +1,7 @@
-/** The cron job controllers, one for each kind of CronJob: start jobs when their time has come, and clear away the old ones. */
+/**
+ * The CronJob controllers, one for gantry.dev and one for batch/v1. They start jobs on schedule and delete
+ * old finished jobs.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -19,15 +22,21 @@ import { isWritten } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
 import { type CronDecision, decideCron, jobNameAt, type Scheduled, type Started } from './decide.ts';
 
-/** The machine's clock may be set meanwhile. */
+/**
+ * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long
+ * wait.
+ */
 const longestWaitMs = 600_000;
 
-/** A kind of CronJob, the jobs it makes, and what it says of them. */
+/**
+ * Pairs a CronJob kind with the Job kind it creates, and defines how to build those jobs and the CronJob's
+ * status.
+ */
 interface Pair<C extends Scheduled, J extends Started> {
   name: string;
   cronJobs: Resource<C>;
   jobs: Resource<J>;
-  /** But for its name. */
+  /** Builds the job to create for a scheduled time. The caller sets the name. */
   draftOf: (cronJob: C, scheduledMs: number) => Draft<J>;
   statusOf: (decision: CronDecision<J>, before: C['status']) => C['status'];
 }
@@ -64,7 +73,9 @@ function referenceTo({ apiVersion, kind, metadata: { name, namespace = '', uid =
 }
 
 function controllerOf<C extends Scheduled, J extends Started>(pair: Pair<C, J>): ControllerDefinition {
-  /** How far its pods are is nothing to a cron job. */
+  /**
+   * Filters out job updates that only report pod progress. A CronJob only needs to know when a job finishes.
+   */
   const whenItEnds: Predicate<J> = (change) =>
     change.type !== 'updated' || isFinished(change.old) !== isFinished(change.object);
   return controller(pair.cronJobs)
@@ -96,12 +107,13 @@ async function reconcileCron<C extends Scheduled, J extends Started>(
     const write = () => client.updateStatus(pair.cronJobs, { ...cronJob, status });
     if (!(await isWritten(write))) return undefined;
   }
-  // Only now: the status remembers how the last one failed.
+  // Delete old jobs only after the status is written, so that the last failure is recorded before its job is
+  // deleted.
   for (const job of outdated) await deleteJob(job, client, pair.jobs);
   return nextMs === undefined ? undefined : { requeueAfterMs: Math.min(nextMs - nowMs, longestWaitMs) };
 }
 
-/** The job comes with the status that remembers its time, or not at all: so none is started twice. */
+/** Creates the job and updates lastScheduleTime in one transaction, so that no scheduled run starts twice. */
 async function start<C extends Scheduled, J extends Started>(
   cronJob: C,
   scheduledMs: number,

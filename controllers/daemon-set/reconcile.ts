@@ -1,6 +1,6 @@
 /**
- * The DaemonSet controller: keeps a Job of type PerNode in step with each DaemonSet, a ControllerRevision for each template it
- * has had, and brings back into its status what became of the pods.
+ * The DaemonSet controller. It keeps a Gantry Job of type PerNode in sync with each DaemonSet, maintains a
+ * ControllerRevision for each pod template, and reports the pods' state in the DaemonSet's status.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
@@ -27,7 +27,7 @@ async function reconcileDaemonSet(
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
   const current = await newestRevision(set, numbering, client);
-  // Its event brings the DaemonSet back here.
+  // The watch event for the ControllerRevision that was just written triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
   const spec = wantedJobSpec(set, hash, { job, haveNetworks });
@@ -39,7 +39,7 @@ async function reconcileDaemonSet(
   return daemonSetStatus(set, { facts, nodes, hash });
 }
 
-/** The spec to write; undefined when the job is as it should be. */
+/** Returns the desired spec of the DaemonSet's Gantry Job, or undefined if the job is already up to date. */
 function wantedJobSpec(
   set: DaemonSet,
   hash: string,

@@ -1,4 +1,4 @@
-/** What a DaemonSet says of its pods, in Kubernetes' words. Pure. */
+/** Computes the status of a DaemonSet from its pods and the cluster's nodes. Pure functions. */
 import type { DaemonSet, Node } from '../../api/kinds/resources.ts';
 import { homeOf, nodeFit } from '../job/node-fit.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
@@ -7,7 +7,7 @@ import { revisionLabel } from '../workloads/job-of.ts';
 export interface Observed {
   facts: readonly TaskFacts[];
   nodes: readonly Node[];
-  /** Of the current template. */
+  /** The revision hash of the current pod template. */
   hash: string | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Pods that somebody made by hand and that a ReplicaSet selects: as in Kubernetes, it takes them over. They count as its own,
- * so its job makes so many fewer; one that it does not select any more is let go.
+ * Adoption of manually created pods. As in Kubernetes, a ReplicaSet adopts ownerless pods that match its
+ * selector. Adopted pods count toward its replicas, so its Gantry Job creates that many fewer. A pod that
+ * stops matching the selector is released.
  */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -11,7 +12,10 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import type { PodCounts } from '../workloads/pod-counts.ts';
 import { orphansIndex, selectorOf } from '../workloads/pod-ownership.ts';
 
-/** From such a task to who has it, or might take it. */
+/**
+ * Maps a task that belongs to no job to the keys of the object that owns it, or of the objects that could
+ * adopt it.
+ */
 export function adoptersOf<T extends KubeObject>(resource: Resource<T>): KeyMapping<Task> {
   return (task, caches) => {
     const { namespace, labels } = task.metadata;
@@ -26,7 +30,7 @@ export function adoptersOf<T extends KubeObject>(resource: Resource<T>): KeyMapp
   };
 }
 
-/** Gives those that it has now. */
+/** Adopts matching orphan pods and releases pods that no longer match. Returns the active adopted pods. */
 export async function adoptPods(
   set: KubeObject,
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,
@@ -52,7 +56,7 @@ export async function adoptPods(
   return [...own.filter((task) => isActive(task) && selects(task.metadata.labels)), ...adopted];
 }
 
-/** Those that do not serve go first, and then the youngest. */
+/** Deletes pods until at most `most` remain: unready pods first, then the newest. */
 export async function endSurplus(
   pods: readonly Task[],
   most: number,

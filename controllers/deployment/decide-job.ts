@@ -1,4 +1,6 @@
-/** Which Job a Deployment wants now. Pure: from the Deployment and the Job as it is to the Job as it should be. */
+/**
+ * Computes the desired Gantry Job for a Deployment from the Deployment and the existing Job. Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
@@ -7,7 +9,7 @@ import { hashOf } from './versions.ts';
 
 type JobSpec = NonNullable<Draft<Job>['spec']>;
 
-/** The spec to write; undefined when the job is as it should be, or there is to be none yet. */
+/** Returns the job spec to write, or undefined if the job is up to date or should not be created yet. */
 export function wantedJobSpec(
   deployment: Deployment,
   current: ReplicaSet | undefined,
@@ -23,7 +25,7 @@ export function wantedJobSpec(
   const { spec } = job;
   const isOutdated =
     current !== undefined && spec.template.metadata.labels?.[podHashLabel] !== hashOf(current);
-  // All old pods go before the first new one.
+  // With the Recreate strategy, all old pods must be deleted before the first new pod is created.
   const mustEmpty = isOutdated && !paused && strategy.type === 'Recreate' && !isEmpty(job);
   const wanted = mustEmpty ? 0 : replicas;
   if (isOutdated && !paused && !mustEmpty)

@@ -1,6 +1,7 @@
 /**
- * ReplicaSets that somebody made, and that a Deployment selects: as in Kubernetes, it takes them over as old versions. Each
- * keeps its own job until its pods have made way, step by step, for those of the Deployment.
+ * Adoption of pre-existing ReplicaSets. As in Kubernetes, a Deployment adopts ownerless ReplicaSets that
+ * match its selector and treats them as old revisions. Each adopted ReplicaSet keeps its own Gantry Job until
+ * the rollout has replaced its pods.
  */
 import { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import { controllerOf, keyOf, ownerReference } from '../../api/meta/object-meta.ts';
@@ -11,7 +12,7 @@ import type { PodCounts } from '../workloads/pod-counts.ts';
 import { selectorOf } from '../workloads/pod-ownership.ts';
 import { hashOf, revisionOf } from './versions.ts';
 
-/** From a ReplicaSet that nobody has to who takes it over. */
+/** Maps an ownerless ReplicaSet to the keys of the Deployments whose selectors match it. */
 export const deploymentsFor: KeyMapping<ReplicaSet> = (set, caches) =>
   controllerOf(set)
     ? []
@@ -21,7 +22,10 @@ export const deploymentsFor: KeyMapping<ReplicaSet> = (set, caches) =>
         .filter((deployment) => selectorOf(deployment)?.(set.metadata.labels))
         .map(keyOf);
 
-/** True when there was one: its event brings the Deployment back. */
+/**
+ * Adopts matching ownerless ReplicaSets. Returns true if there were any; their watch events then trigger
+ * another reconcile.
+ */
 export async function adoptSets(
   deployment: Deployment,
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,
@@ -40,7 +44,10 @@ export async function adoptSets(
   return orphans.length > 0;
 }
 
-/** Whether its pods are not made by the job of its Deployment. */
+/**
+ * Returns whether the ReplicaSet was adopted, meaning that its pods are not created by the Deployment's own
+ * Gantry Job.
+ */
 export function isEarlier(set: ReplicaSet, { cache }: Caches): boolean {
   return hashOf(set) === '' || cache(Job).ownedBy(set).length > 0;
 }
@@ -50,14 +57,14 @@ export function isEmptied({ spec, status }: ReplicaSet): boolean {
 }
 
 export interface Sizes {
-  /** Pods of the Deployment's own job. */
+  /** The number of replicas for the Deployment's own Gantry Job. */
   own: number;
   earlier: ReadonlyMap<ReplicaSet, number>;
 }
 
 /**
- * How many pods each may have now: together no more than the Deployment may have in an update, and no fewer that are
- * available. Pure.
+ * Returns the replica counts for the Deployment's own job and for each adopted ReplicaSet at this step of the
+ * rollout. Together they respect maxSurge and maxUnavailable. Has no side effects.
  */
 export function sizesDuring(
   { spec: { replicas, strategy, paused } }: Deployment,

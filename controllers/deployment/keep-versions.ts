@@ -1,4 +1,7 @@
-/** Writes the versions of a Deployment: their numbers, sizes and counts, as programs read them; old ones go. */
+/**
+ * Updates a Deployment's ReplicaSets with the revision numbers, replica counts and statuses that Kubernetes
+ * clients expect, and deletes old ReplicaSets.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type Deployment, type Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -9,7 +12,7 @@ import { countPods, type PodCounts } from '../workloads/pod-counts.ts';
 import { replicaSetStatus } from './status.ts';
 import { annotationsFor, hashOf, outdatedVersions, sizeAnnotations } from './versions.ts';
 
-/** By the hash that pods are labelled with; versions without pods are not there. */
+/** Pod counts keyed by the pod-template-hash label. Revisions without pods have no entry. */
 export type CountsByVersion = ReadonlyMap<string, PodCounts>;
 
 export function countsByVersion(facts: readonly TaskFacts[]): CountsByVersion {
@@ -26,10 +29,10 @@ export function countsByVersion(facts: readonly TaskFacts[]): CountsByVersion {
 interface Versions {
   versions: readonly ReplicaSet[];
   current: ReplicaSet | undefined;
-  /** The number of `current`. */
+  /** The revision number of the `current` ReplicaSet. */
   revision: bigint;
   counts: CountsByVersion;
-  /** It makes the pods of `current`. */
+  /** The Gantry Job that creates the pods of the `current` ReplicaSet. */
   job: Job | undefined;
 }
 
@@ -45,7 +48,7 @@ export async function keepVersions(deployment: Deployment, state: Versions, clie
     const wanted = wantedVersion(deployment, version, state);
     if (!isDeepStrictEqual(wanted, version)) {
       await ignoringChanges(() => client.update(ReplicaSet, wanted));
-      // Its event brings the Deployment back here.
+      // The watch event for this update triggers another reconcile, which writes the status.
       continue;
     }
     const ofVersion = counts.get(hashOf(version)) ?? countPods([]);
@@ -68,7 +71,8 @@ function wantedVersion(
     const annotations = { ...metadata.annotations, ...size };
     return { ...version, metadata: { ...metadata, annotations }, spec: { ...spec, replicas: pods } };
   }
-  // In steps, as long as others have pods.
+  // While older revisions still have pods, the current ReplicaSet's spec.replicas follows its actual pod
+  // count.
   const isAlone = [...counts].every(([other, { replicas }]) => other === hash || replicas === 0);
   const replicas = isAlone ? deployment.spec.replicas : pods;
   const annotations = annotationsFor(deployment, revision, version);

@@ -1,6 +1,7 @@
 /**
- * The Deployment controller: keeps a Job in step with each Deployment, a ReplicaSet for each of its versions, and brings
- * back into their status what became of the pods. The job controller alone makes tasks, and replaces them step by step.
+ * The Deployment controller. It keeps a Gantry Job in sync with each Deployment, maintains a ReplicaSet for
+ * each revision, and reports the pods' state in the status of both. Only the job controller creates tasks and
+ * performs the rolling update.
  */
 import { Deployment, ReplicaSet } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -37,7 +38,7 @@ async function reconcileDeployment(
     all.filter((set) => !isEarlier(set, context)),
   );
   if (!current && !(deployment.spec.paused && (job || earlier.length > 0))) {
-    // Its event brings the Deployment back here.
+    // The watch event for the new ReplicaSet triggers another reconcile.
     await createOwned(deployment, ReplicaSet, newVersion(deployment, all), client);
     return undefined;
   }
@@ -67,7 +68,7 @@ async function reconcileDeployment(
   });
 }
 
-/** The Deployment shows the number of its version, by which `kubectl rollout` names it. */
+/** Sets the Deployment's revision annotation, which `kubectl rollout` reads. */
 async function showRevision(deployment: Deployment, revision: bigint, client: Client): Promise<void> {
   if (deployment.metadata.annotations?.[revisionAnnotation] === String(revision)) return;
   const body = { metadata: { annotations: { [revisionAnnotation]: String(revision) } } };

@@ -1,6 +1,6 @@
 /**
- * ReplicationControllers, and ReplicaSets that no Deployment has made: each has a Job of its own. The others are looked
- * after with their Deployment.
+ * The controllers for ReplicationControllers and for standalone ReplicaSets. Each such object gets its own
+ * Gantry Job. ReplicaSets that a Deployment created are handled by the Deployment controller.
  */
 import { names } from '../../api/kinds/names.ts';
 import { Job, ReplicaSet, ReplicationController, type Resource } from '../../api/kinds/resources.ts';
@@ -24,7 +24,11 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
   return workloadController(resource, { name, others, reconcile: reconcileReplicas });
 }
 
-/** The job of its Deployment, which went without its pods: they are there already, and wait for a Deployment of that name. */
+/**
+ * Returns a predicate that matches the Gantry Job left behind when this ReplicaSet's Deployment was deleted
+ * with orphan propagation. That job still runs the pods, and a new Deployment with the same name can adopt
+ * it.
+ */
 function isLeftWith({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];
   if (hash === undefined || !metadata.name.endsWith(`-${hash}`)) return () => false;
@@ -41,7 +45,7 @@ async function reconcileReplicas(
   context: WorkloadContext,
 ): Promise<Replicated['status'] | undefined> {
   const { cache, job, haveNetworks, podFacts } = context;
-  // What a Deployment has made has its pods from there.
+  // A ReplicaSet created by a Deployment gets its pods from the Deployment's Gantry Job.
   if (controllerOf(set) && !job) return undefined;
   if (!job && cache(Job).list(set.metadata.namespace).some(isLeftWith(set))) return undefined;
   const { replicas: wanted, template, minReadySeconds = 0 } = set.spec;
@@ -56,7 +60,7 @@ async function reconcileReplicas(
       context,
     );
   else if (job.spec.replicas !== replicas)
-    // Its pods stay as they are when the template changes, as in Kubernetes.
+    // Change only the replica count. As in Kubernetes, a template change does not affect existing pods.
     await keepJob(set, { job, spec: { ...job.spec, replicas } }, context);
   return replicaSetStatus(set, withAdopted(countPods(podFacts()), adopted), job);
 }

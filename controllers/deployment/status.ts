@@ -1,4 +1,4 @@
-/** What Deployments and ReplicaSets say of their pods, in Kubernetes' words. Pure. */
+/** Computes the status of Deployments and ReplicaSets in the format that Kubernetes uses. Pure functions. */
 import type { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import { type Condition, conditionOf, withCondition } from '../../api/meta/conditions.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
@@ -7,7 +7,7 @@ import { podHashLabel } from '../workloads/job-of.ts';
 import type { PodCounts } from '../workloads/pod-counts.ts';
 import { hashOf } from './versions.ts';
 
-/** `job` makes its pods. */
+/** Returns the status of a ReplicaSet. `job` is the Gantry Job that creates its pods, if any. */
 export function replicaSetStatus(
   { metadata }: KubeObject,
   counts: PodCounts,
@@ -25,7 +25,10 @@ export function replicaSetStatus(
 
 const failureType = 'ReplicaFailure';
 
-/** Why pods could not be made, such as for want of quota; the job says so until they can. */
+/**
+ * Returns the job's ReplicaFailure condition, which is true while pods cannot be created, for example because
+ * a quota is exceeded.
+ */
 function replicaFailure(job: Job | undefined): Condition | undefined {
   const failure = conditionOf(job?.status.conditions, failureType);
   return failure?.status === 'True' ? { ...failure, reason: 'FailedCreate' } : undefined;
@@ -33,7 +36,10 @@ function replicaFailure(job: Job | undefined): Condition | undefined {
 
 export interface Observed {
   deployment: Deployment;
-  /** The version of the template; undefined while it is paused before the first pods of it. */
+  /**
+   * The ReplicaSet for the current template. Undefined if the Deployment was paused before that ReplicaSet
+   * was created.
+   */
   current: ReplicaSet | undefined;
   job: Job | undefined;
   all: PodCounts;
@@ -85,7 +91,10 @@ function available({ deployment: { spec }, job, all }: Observed): NewCondition {
 
 const progressed = ' has successfully progressed.';
 
-/** The job says whether it comes closer to what is wanted. */
+/**
+ * Returns the Deployment's Progressing condition. Whether the progress deadline was exceeded is taken from
+ * the Gantry Job.
+ */
 function progressing({ deployment, current, job, all, ofCurrent }: Observed): NewCondition {
   const type = 'Progressing';
   const { spec } = deployment;
@@ -93,7 +102,7 @@ function progressing({ deployment, current, job, all, ofCurrent }: Observed): Ne
     return { type, status: 'Unknown', reason: 'DeploymentPaused', message: 'Deployment is paused' };
   const name = current ? `ReplicaSet "${current.metadata.name}"` : 'The new ReplicaSet';
   const isComplete = [all.replicas, ofCurrent.availableReplicas].every((count) => count === spec.replicas);
-  // What was rolled out once stays so, though pods are lost or others are wanted.
+  // A completed rollout stays complete, even if pods are later lost or the Deployment is scaled.
   const isRolledOut =
     all.replicas === ofCurrent.replicas &&
     conditionOf(deployment.status.conditions, type)?.message === `${name}${progressed}`;

@@ -1,6 +1,6 @@
 /**
- * The versions of a Deployment: a ReplicaSet for each template it has had, numbered by annotation, as `kubectl rollout
- * history` and `undo` read them. Pure.
+ * Deployment revisions. Each pod template that a Deployment has used has a ReplicaSet, with its revision
+ * number in the annotation that `kubectl rollout history` and `kubectl rollout undo` read. Pure functions.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -15,10 +15,10 @@ export { revisionAnnotation };
 
 const replicasAnnotation = 'deployment.kubernetes.io/desired-replicas';
 const maxReplicasAnnotation = 'deployment.kubernetes.io/max-replicas';
-/** The numbers that a version had before it was come back to. */
+/** Lists the revision numbers that a ReplicaSet had before the Deployment was rolled back to it. */
 const historyAnnotation = 'deployment.kubernetes.io/revision-history';
 
-/** Of the Deployment alone. */
+/** Annotations that are not copied from the Deployment to its ReplicaSets. */
 const ownAnnotations = [
   'kubectl.kubernetes.io/last-applied-configuration',
   revisionAnnotation,
@@ -28,13 +28,16 @@ const ownAnnotations = [
 ];
 
 export const hashOf = ({ metadata }: ReplicaSet): string => metadata.labels?.[podHashLabel] ?? '';
-/** Numbers of others may have more digits than a double. */
+/**
+ * Returns the revision number. It is a bigint because numbers written by other clients may exceed the
+ * precision of a double.
+ */
 export function revisionOf({ metadata }: ReplicaSet): bigint {
   const text = metadata.annotations?.[revisionAnnotation] ?? '';
   return BigInt(/^\d{1,19}$/.test(text) ? text : 0);
 }
 
-/** The one that is of the Deployment's template now. */
+/** Returns the ReplicaSet that matches the Deployment's current pod template. */
 export function currentVersion(
   { spec }: Deployment,
   versions: readonly ReplicaSet[],
@@ -51,7 +54,10 @@ function templateOf({ spec: { template } }: ReplicaSet): unknown {
   return { ...template, metadata: { ...template.metadata, labels } };
 }
 
-/** The number of `current`: the highest, also when it was one before and is come back to. */
+/**
+ * Returns the revision number for `current`. It is always the highest, so a ReplicaSet gets a new number
+ * after a rollback to it.
+ */
 export function revisionFor(current: ReplicaSet | undefined, versions: readonly ReplicaSet[]): bigint {
   const others = versions.filter((version) => version !== current).map(revisionOf);
   const highest = others.reduce((most, revision) => (revision > most ? revision : most), 0n);
@@ -80,7 +86,10 @@ export function newVersion(deployment: Deployment, versions: readonly ReplicaSet
   } as Draft<ReplicaSet>;
 }
 
-/** What the version of the template now is annotated with; `version` is that, once it is there. */
+/**
+ * Returns the annotations for the current ReplicaSet. `version` is that ReplicaSet, or undefined if it does
+ * not exist yet.
+ */
 export function annotationsFor(
   { metadata, spec }: Deployment,
   revision: bigint,
@@ -98,7 +107,9 @@ export function annotationsFor(
   };
 }
 
-/** On each version that has pods. */
+/**
+ * Returns the desired-replicas and max-replicas annotations, which are set on every ReplicaSet that has pods.
+ */
 export function sizeAnnotations({ replicas, strategy }: Deployment['spec']): Record<string, string> {
   const surge = resolveCount(strategy.rollingUpdate?.maxSurge ?? 0, replicas, 'up');
   return {
@@ -113,7 +124,10 @@ function historyOf(version: ReplicaSet | undefined, revision: bigint): string {
   return [...(known === '' ? [] : [known]), revisionOf(version)].join(',');
 }
 
-/** Old versions that have no pods any more, but for the newest ones that are kept. What is as the current one tells nothing. */
+/**
+ * Returns the old ReplicaSets to delete: ones that have no pods and either exceed revisionHistoryLimit or
+ * duplicate the current template.
+ */
 export function outdatedVersions(
   { spec }: Deployment,
   old: readonly ReplicaSet[],

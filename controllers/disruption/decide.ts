@@ -1,11 +1,13 @@
-/** The status of a PodDisruptionBudget: how it stands, by the tasks it covers and their jobs. Pure. */
+/**
+ * Computes the status of a PodDisruptionBudget from the tasks that it selects and their jobs. Pure functions.
+ */
 import { keptByJob, podBudgetCounts } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import type { Job, PodDisruptionBudget, Task } from '../../api/kinds/resources.ts';
 import { type Condition, withCondition } from '../../api/meta/conditions.ts';
 
 type Status = PodDisruptionBudget['status'];
 
-/** `tasks` are those it covers. */
+/** Returns the budget's status. `tasks` are the tasks that match the budget's selector. */
 export function decideStatus(
   budget: PodDisruptionBudget,
   { tasks, jobOf, nowMs }: { tasks: readonly Task[]; jobOf: (task: Task) => Job | undefined; nowMs: number },
@@ -28,7 +30,8 @@ function conditionOf(
   const type = 'DisruptionAllowed';
   const observed = observedGeneration === undefined ? {} : { observedGeneration };
   if (!counts) {
-    const message = 'some of the tasks belong to no job that says how many there should be';
+    const message =
+      'cannot compute the expected number of tasks: some selected tasks do not belong to a job that specifies a replica count';
     return { type, status: 'False', reason: 'SyncFailed', message, ...observed };
   }
   const isAllowed = counts.disruptionsAllowed > 0;

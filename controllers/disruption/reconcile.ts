@@ -1,6 +1,7 @@
 /**
- * The disruption controller: says in the status of every PodDisruptionBudget how it stands. Whether a task may go is
- * not read from there but counted anew by whoever evicts: this status is for people.
+ * The disruption controller keeps the status of every PodDisruptionBudget up to date. The status is
+ * informational: components that evict tasks do not read it, and instead recompute the budget for each
+ * eviction.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
@@ -24,7 +25,7 @@ export const disruptionController = controller(PodDisruptionBudget)
   .options({ name: 'disruption' })
   .reconcile(reconcileBudget);
 
-/** What of a task budgets count. */
+/** Returns the properties of a task that affect a disruption budget. */
 function factsOf(task: Task): unknown {
   return [task.metadata.labels, isServing(task), isTerminal(task.status.phase)];
 }

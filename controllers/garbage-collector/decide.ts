@@ -1,15 +1,20 @@
 /**
- * What becomes of one object because of who owns it and whom it owns. Pure.
+ * Decides what the garbage collector does with one object, based on its owners and dependents. Pure
+ * functions.
  *
- *   background  owner gone            ──▶ the object is deleted, or forgets it while it has others
- *   foreground  owner going, waiting  ──▶ its dependents are deleted, then its finalizer comes off
- *   orphan      owner going, waiting  ──▶ its dependents forget it, then its finalizer comes off
+ * - Background: once an owner is deleted, the dependent is deleted too. If the dependent has other owners,
+ *   only the reference is removed.
+ * - Foreground: the dependents of a terminating owner are deleted, then the owner's finalizer is removed.
+ * - Orphan: the references to a terminating owner are removed from its dependents, then the owner's finalizer
+ *   is removed.
  *
- * Invariant: an object with an owner that exists, or that cannot be looked up, is never deleted.
+ * Invariant: an object is never deleted as garbage while one of its owners exists or cannot be looked up.
  */
 import type { KubeObject, OwnerReference } from '../../api/meta/object-meta.ts';
 
-/** Finalizers the API server puts on an object that is deleted with such a propagationPolicy. */
+/**
+ * The finalizers that the API server adds to an object deleted with propagationPolicy Foreground or Orphan.
+ */
 export const foregroundFinalizer = 'foregroundDeletion';
 export const orphanFinalizer = 'orphan';
 
@@ -18,11 +23,11 @@ export type OwnerState = 'present' | 'absent' | 'unknown';
 export type Verdict =
   | { type: 'keep' }
   | { type: 'delete' }
-  /** These are gone, others are not. */
+  /** Remove the references to these deleted owners. The object has other owners that still exist. */
   | { type: 'forget'; owners: readonly OwnerReference[] }
   | { type: 'deleteDependents'; dependents: readonly KubeObject[] }
   | { type: 'orphanDependents'; dependents: readonly KubeObject[] }
-  /** The finalizer comes off. */
+  /** Remove the finalizer so that the owner's deletion can complete. */
   | { type: 'release'; finalizer: string };
 
 export function decideChild(
@@ -37,7 +42,10 @@ export function decideChild(
   return gone.length > 0 && isSure ? { type: 'forget', owners: gone } : { type: 'keep' };
 }
 
-/** Which of the collector's finalizers holds a going object; undefined when none does. */
+/**
+ * Returns the foreground or orphan finalizer that blocks a terminating object's deletion, or undefined if
+ * there is none.
+ */
 export function heldBy({ metadata }: KubeObject): string | undefined {
   if (metadata.deletionTimestamp === undefined) return undefined;
   return metadata.finalizers?.find((name) => name === foregroundFinalizer || name === orphanFinalizer);
@@ -55,7 +63,7 @@ export function decideOwner(finalizer: string, dependents: readonly KubeObject[]
   return isBlocked ? { type: 'keep' } : { type: 'release', finalizer };
 }
 
-/** The object without any reference to that owner. */
+/** Returns a copy of the object with its ownerReferences to `uid` removed. */
 export function withoutOwner<T extends KubeObject>(object: T, uid: string): T {
   const { ownerReferences = [], ...metadata } = object.metadata;
   const kept = ownerReferences.filter((owner) => owner.uid !== uid);

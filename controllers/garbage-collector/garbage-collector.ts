@@ -1,7 +1,7 @@
 /**
- * The garbage collector: deletes what is owned by nobody any more, and carries out foreground and orphan
- * deletion. One controller per kind; an object's key is woken by itself, by the end of its owners, and
- * by any change of its dependents.
+ * The garbage collector deletes objects whose owners no longer exist, and implements foreground and orphan
+ * deletion. There is one controller per kind. An object is enqueued when its own ownership metadata changes,
+ * when one of its owners is deleted, and, while it is terminating, when its dependents change.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -28,9 +28,12 @@ import {
 } from './decide.ts';
 import { keyOfOwner, OwnerLookup, resourceOf } from './owner-lookup.ts';
 
-/** A collector for each kind; together they must be given every kind that may own or be owned. */
+/**
+ * Returns one garbage collection controller per kind. `resources` must include every kind that can be an
+ * owner or a dependent.
+ */
 export function garbageCollectors(resources: readonly Resource<KubeObject>[]): ControllerDefinition[] {
-  // Events are owned by nobody and go by themselves.
+  // Events have no owners and expire automatically.
   const collected = resources.filter(({ kind, group }) => kind !== 'Event' || group !== '');
   const owners = new OwnerLookup(collected);
   const queues: Collector['queues'] = new Map();
@@ -40,9 +43,12 @@ export function garbageCollectors(resources: readonly Resource<KubeObject>[]): C
 interface Collector {
   resource: Resource<KubeObject>;
   owners: OwnerLookup;
-  /** Every kind that may own or be owned. */
+  /** Every kind that can be an owner or a dependent. */
   collected: readonly Resource<KubeObject>[];
-  /** Of all collectors, by kind: each watches its own kind alone, and wakes the others. */
+  /**
+   * The enqueue function of every collector, by kind. Each collector watches only its own kind and enqueues
+   * related objects in the other collectors.
+   */
   queues: Map<Resource<KubeObject>, (key: string) => void>;
 }
 
@@ -70,7 +76,10 @@ function wakeDependents(owner: KubeObject, { collected, queues }: Collector, cac
     for (const child of caches.cache(resource).ownedBy(owner)) queues.get(resource)?.(keyOf(child));
 }
 
-/** Those that wait for the child. An owner that goes later is woken by that. */
+/**
+ * Enqueues the child's terminating owners, which may be waiting for it. An owner that is deleted later is
+ * enqueued by its own update.
+ */
 function wakeGoingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
   for (const owner of child.metadata.ownerReferences ?? []) {
     const resource = resourceOf(owner, collected);
@@ -81,12 +90,15 @@ function wakeGoingOwners(child: KubeObject, { collected, queues }: Collector, ca
   }
 }
 
-/** Heartbeats and status reports are most of what changes; none of it matters here. */
+/**
+ * Returns whether a change affects garbage collection. Most updates are heartbeats and status reports, which
+ * do not.
+ */
 function concernsOwnership(change: Change<KubeObject>): boolean {
   return change.type !== 'updated' || ownership(change.old) !== ownership(change.object);
 }
 
-/** As text, which is cheaper to compare. */
+/** Returns the object's ownership metadata as a string, which is cheaper to compare. */
 function ownership({ metadata }: KubeObject): string {
   const { deletionTimestamp, finalizers, ownerReferences } = metadata;
   return JSON.stringify([deletionTimestamp, finalizers, ownerReferences]);
@@ -96,7 +108,7 @@ interface Collection extends Collector {
   context: ReconcileContext;
 }
 
-/** What changed since it was judged is judged again, once the cache has caught up. */
+/** The delay before retrying after a write conflict, which gives the cache time to catch up. */
 const retryMs = 50;
 
 async function collect(object: KubeObject, collection: Collection): Promise<Result | undefined> {
@@ -123,7 +135,10 @@ async function judgeChild(object: KubeObject, { owners, context }: Collection): 
   return decideChild(object, ({ uid }) => states.get(uid) ?? 'unknown');
 }
 
-/** Looks for dependents in the caches, and before the finalizer may come off, live. */
+/**
+ * Decides what to do with a terminating owner. Finds dependents in the caches, and confirms with a live list
+ * from the API server before the finalizer is removed.
+ */
 async function judgeOwner(object: KubeObject, finalizer: string, collection: Collection): Promise<Verdict> {
   const uid = object.metadata.uid ?? '';
   const decide = (dependents: readonly KubeObject[]): Verdict =>
@@ -137,7 +152,10 @@ async function judgeOwner(object: KubeObject, finalizer: string, collection: Col
   return decide(await liveDependents(object, collection));
 }
 
-/** Two that go in the foreground and own each other, however far around, would wait forever. */
+/**
+ * Detects an ownership cycle. Two objects under foreground deletion that own each other, directly or
+ * indirectly, would otherwise wait for each other forever.
+ */
 function isWaitingInACircle(
   dependent: KubeObject,
   owner: KubeObject,
@@ -204,7 +222,11 @@ function forEachOf(collected: readonly Resource<KubeObject>[]) {
   };
 }
 
-/** What is somebody else's, too, only forgets the owner that goes in the foreground. Others go as it does. */
+/**
+ * Handles one dependent of an owner under foreground deletion. If the dependent has another owner, only the
+ * reference is removed. Otherwise the dependent is deleted, in the foreground if it has dependents of its
+ * own.
+ */
 async function letGo(
   child: KubeObject,
   kind: Resource<KubeObject>,
@@ -221,7 +243,10 @@ async function letGo(
   await deleteObject(kind, child, client, isOwner ? 'Foreground' : 'Background');
 }
 
-/** With the version it was judged at: an owner that was added meanwhile counts. */
+/**
+ * Deletes the object with uid and resourceVersion preconditions, so that the delete fails if an owner was
+ * added after the decision.
+ */
 async function deleteObject(
   resource: Resource<KubeObject>,
   { metadata }: KubeObject,

@@ -1,7 +1,8 @@
 /**
- * Does an owner exist? The cache may say yes; only a live read may say no. A uid that was once found absent comes
- * back only with a restore of the store, so that much is remembered until something is listed anew: the tasks of a
- * large job cost one read, not thousands.
+ * Checks whether an owner exists. A cache hit proves that it does, but only a live read proves that it does
+ * not. A deleted uid can reappear only when the store is restored from a backup, so absent uids are cached
+ * until an informer relists. Collecting the tasks of a large job therefore costs one read instead of
+ * thousands.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -14,14 +15,14 @@ const maxRemembered = 10_000;
 
 export class OwnerLookup {
   readonly #resources: readonly Resource<KubeObject>[];
-  /** Uids found absent, oldest first. */
+  /** The uids of owners that are known to be deleted, oldest first. */
   #absent = new Set<string>();
 
   constructor(resources: readonly Resource<KubeObject>[]) {
     this.#resources = resources;
   }
 
-  /** The store may have been restored: whoever was absent may be there again. */
+  /** Clears the cache of deleted owners, because a restore from backup may have recreated them. */
   forget(): void {
     this.#absent = new Set();
   }
@@ -46,7 +47,9 @@ export class OwnerLookup {
     return 'absent';
   }
 
-  /** Whether `ancestor` owns the object, itself or through what it owns, as far as the caches know. */
+  /**
+   * Returns whether `ancestor` owns the object directly or transitively, according to the informer caches.
+   */
   isOwnedBy(object: KubeObject, ancestor: KubeObject, caches: Caches): boolean {
     const seen = new Set<string>();
     const waiting = [object];
@@ -69,7 +72,10 @@ function remember(uids: Set<string>, uid: string): void {
   if (uids.size > maxRemembered && oldest !== undefined) uids.delete(oldest);
 }
 
-/** Undefined for a kind the collector does not know: it must not judge. */
+/**
+ * Returns the resource for an apiVersion and kind. Returns undefined for an unknown kind; the collector must
+ * not assume that such an owner is deleted.
+ */
 export function resourceOf(
   object: Pick<OwnerReference, 'apiVersion' | 'kind'>,
   resources: readonly Resource<KubeObject>[],
@@ -77,7 +83,10 @@ export function resourceOf(
   return resources.find((resource) => isOfKind(object, resource));
 }
 
-/** In whatever version: all versions of a kind show the same objects. */
+/**
+ * Returns whether the group and kind match the resource. The version is ignored, because all versions of a
+ * kind serve the same objects.
+ */
 export function isOfKind(
   { apiVersion, kind }: Pick<OwnerReference, 'apiVersion' | 'kind'>,
   resource: Resource<KubeObject>,
@@ -86,7 +95,7 @@ export function isOfKind(
   return resource.kind === kind && resource.group === group;
 }
 
-/** An owner lives in the namespace of what it owns, or in none. */
+/** Returns the owner's key. An owner is either in the same namespace as its dependent or cluster-scoped. */
 export function keyOfOwner(
   owner: OwnerReference,
   resource: Resource<KubeObject>,

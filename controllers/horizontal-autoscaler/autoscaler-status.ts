@@ -1,4 +1,7 @@
-/** The status of a HorizontalPodAutoscaler: what was decided, and the metrics it was decided by. Pure. */
+/**
+ * Builds the status of a HorizontalPodAutoscaler from the scaling decision and the metrics behind it. Pure
+ * functions.
+ */
 import type { MetricStatus } from '../../api/kinds/autoscaling/metrics.ts';
 import type { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
@@ -9,7 +12,7 @@ type Status = HorizontalPodAutoscaler['status'];
 
 export interface Outcome {
   decision: Decision;
-  /** Of the target: how many it should have had, and how many it has. */
+  /** The scale target's desired replica count before this decision. `running` is its actual count. */
   wanted: number;
   running: number;
   answers: readonly (Proposal | Failure)[];
@@ -29,7 +32,7 @@ export function autoscalerStatus(
     ...(status.lastScaleTime === undefined ? {} : { lastScaleTime: status.lastScaleTime }),
     ...(replicas === wanted ? {} : { lastScaleTime: timestamp(nowMs) }),
     currentReplicas: running,
-    // What was wanted last stands while nobody can say.
+    // Keep the previous desired count while the metrics are unavailable.
     desiredReplicas: failure ? status.desiredReplicas : replicas,
     ...(currentMetrics.length > 0 ? { currentMetrics } : {}),
     conditions: withConditions(status.conditions, conditions, nowMs),
