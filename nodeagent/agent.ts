@@ -33,9 +33,9 @@ import { removeStrayDirectories } from './volumes/task-directory.ts';
 export interface AgentOptions extends ReportOptions {
   runtime: Runtime;
   records: TaskRecords;
-  /** Default: one that only knows the node's image directory. */
+  /** Defaults to a puller that uses only the node's local image directory. */
   images?: ImagePuller;
-  /** Default: every API server is believed. */
+  /** Verifies that the API server belongs to this node's cluster. If unset, every API server is trusted. */
   cluster?: KnownCluster;
   events: Pick<EventRecorder, 'record'>;
 }
@@ -43,9 +43,11 @@ export interface AgentOptions extends ReportOptions {
 const parallelStarts = 4;
 /** How often a resize that waits for free resources is tried again. */
 const retryResizesMs = 10_000;
-/** How often an API server that is another cluster's is asked again. */
+/**
+ * The backoff for retrying the cluster identity check while the API server belongs to a different cluster.
+ */
 const confirmMs = { baseMs: 1000, maxMs: 30_000 };
-/** How often what has no task is looked for; one that cannot be removed is tried more and more seldom. */
+/** How often the agent looks for orphaned containers and files. Failed removals are retried with backoff. */
 const strayIntervalMs = 600_000;
 
 export class NodeAgent {
@@ -60,7 +62,10 @@ export class NodeAgent {
   readonly #reports: TaskReports;
   readonly #deferred: Loop;
   readonly #strays: Loop;
-  /** A list counts when it is known to be of this node's cluster. */
+  /**
+   * Checks the cluster's identity after each task list. The agent acts on a list only after this check has
+   * passed.
+   */
   readonly #confirmation: Loop;
   #lists = 0;
   #confirmedLists = 0;
@@ -108,8 +113,10 @@ export class NodeAgent {
   async start(): Promise<void> {
     const { runtime, executors, logger } = this.#options;
     await this.#adopt();
-    // One that cannot be removed must not keep the others from their tasks.
-    await this.#removeStrays().catch((error: unknown) => logger.warn({ err: error }, 'strays are left'));
+    // An orphan that cannot be removed must not prevent the agent from managing its tasks.
+    await this.#removeStrays().catch((error: unknown) =>
+      logger.warn({ err: error }, 'failed to remove orphaned containers or files'),
+    );
     executors?.start({ onChange: (uid) => this.#reports.add(uid), onEnd: () => this.#syncOnce() });
     for (const runner of this.#runners.values()) runner.start();
     await runtime.watchExits((cid) => this.#onExit(cid));
@@ -124,7 +131,10 @@ export class NodeAgent {
     this.#deferred.start();
   }
 
-  /** Another agent has the node: removes every container, and says nothing of it, as the tasks run there. */
+  /**
+   * Deletes every container after another agent has taken over this node. Reports no status, because the
+   * tasks now run under that agent.
+   */
   async endTasks(): Promise<void> {
     await this.#halt();
     const { runtime } = this.#options;
@@ -156,7 +166,7 @@ export class NodeAgent {
     this.#runners.get(uid)?.evict(eviction, graceSeconds);
   }
 
-  /** From now on, new tasks fail with this reason. */
+  /** Makes every task that arrives from now on fail with the given reason. */
   refuseTasks(refusal: Eviction): void {
     this.#refusal = refusal;
   }
@@ -170,7 +180,7 @@ export class NodeAgent {
     else runner.evict(eviction, Math.min(withinSeconds, task.spec.terminationGracePeriodSeconds));
   }
 
-  /** Whether the end of every task has reached the API server. */
+  /** Whether the terminal status of every task has reached the API server. */
   get hasReportedEnds(): boolean {
     const hasEnded = ({ status }: Task): boolean => isTerminal(status.phase);
     const isReported = this.records.every(({ uid }) => this.#tasks.cache.by('uid', uid).every(hasEnded));
@@ -183,7 +193,10 @@ export class NodeAgent {
     await Promise.all([...this.#runners.values()].map((runner) => runner.fence(message)));
   }
 
-  /** After a measurement: reports the tasks whose usage has changed enough. */
+  /**
+   * Queues a status update for each task whose resource usage has changed significantly. Called after each
+   * usage sample.
+   */
   usageChanged(): void {
     for (const { uid, task } of this.records) {
       const usage = this.#options.usageOf?.(uid);
@@ -192,7 +205,10 @@ export class NodeAgent {
     }
   }
 
-  /** Once: what an agent before this one has left is known from then on, though not looked after yet. */
+  /**
+   * Loads the task records that the previous agent process left, and creates their runners without starting
+   * them. Runs only once.
+   */
   #adopt(): Promise<void> {
     this.#adopting ??= this.#options.records.load().then((known) => {
       for (const record of known) this.#manage(record);
@@ -200,14 +216,18 @@ export class NodeAgent {
     return this.#adopting;
   }
 
-  /** Containers and files without a record are left from a start or a deletion that was interrupted or failed. */
+  /**
+   * Removes containers and files that have no task record. They are left by a start or deletion that failed
+   * or was interrupted.
+   */
   async #removeStrays(): Promise<void> {
     const { node, runtime, logger } = this.#options;
     const found = await runtime.list();
-    // After the list: a container is in its record before it is made.
+    // Read the records after listing the containers. A container is recorded before it is created, so a new
+    // one is never taken for an orphan.
     const named = new Set(this.records.flatMap(({ containers }) => containers.map(liveCid)));
     const strays = found.filter((cid) => !named.has(cid));
-    for (const cid of strays) logger.info({ cid }, 'removing a container without a task');
+    for (const cid of strays) logger.info({ cid }, 'removing an orphaned container that belongs to no task');
     await allDone([
       ...strays.map((cid) => this.#startSlots.run(() => runtime.delete(cid))),
       ...(node.networks ? [node.networks.removeStrays(this.#runners)] : []),
@@ -293,11 +313,14 @@ export class NodeAgent {
     const runner = this.#runners.get(uid);
     this.#runners.delete(uid);
     void runner?.forget().catch((error: unknown) => {
-      this.#options.logger.warn({ uid, err: error }, 'record of a task not removed');
+      this.#options.logger.warn({ uid, err: error }, 'failed to remove the task record');
     });
   }
 
-  /** An empty resize makes the server check again whether there are enough free resources. */
+  /**
+   * Retries deferred resizes. An empty resize patch makes the API server check again whether the node has
+   * enough free resources.
+   */
   async #retryResizes(): Promise<void> {
     for (const { uid } of this.records) {
       const [task] = this.#tasks.cache.by('uid', uid);

@@ -1,15 +1,18 @@
 /**
- * Runs commands whose output belongs to somebody else, a task: only its beginning is kept, and the command
- * can be ended at any time.
+ * Runs commands whose output a task controls. Only the start of the output is retained, and the command can
+ * be aborted at any time.
  */
 import { constants } from 'node:os';
 import { messageOf } from '../lib/errors.ts';
 import { toolOptions } from './command.ts';
 
 export interface BoundedOutcome {
-  /** Undefined when the command could not be run, or was ended; 128 and more for a signal, as a shell tells it. */
+  /**
+   * Undefined if the command could not be started or was aborted. If a signal killed it, 128 plus the signal
+   * number, as in a shell.
+   */
   exitCode: number | undefined;
-  /** The beginning of both its outputs. */
+  /** The first `maxBytes` of stdout and stderr combined. */
   output: string;
 }
 
@@ -19,7 +22,7 @@ export interface BoundedOptions {
   detached?: boolean;
   signal: AbortSignal;
   maxBytes: number;
-  /** Ends the command; by default its process is killed. */
+  /** Terminates the command on abort. By default, only the command's own process is killed. */
   kill?: (pid: number) => Promise<void> | void;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Runs the system's tools (runc, mount, umoci, …): argument arrays, never a shell, and an environment of
- * our own so that nothing in the agent's leaks into them. The start of a task uses start-command.ts instead.
+ * Runs system tools (runc, mount, umoci, …) with argument arrays, never through a shell. They get a fixed
+ * environment, so that the agent's variables do not leak into them. Starting a task uses start-command.ts
+ * instead.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -22,19 +23,22 @@ export interface CommandOutcome {
 export interface CommandOptions {
   cwd?: string;
   input?: string | Buffer;
-  /** Of the output; `latin1` keeps every byte. */
+  /** The encoding of the output. `latin1` preserves every byte. */
   encoding?: 'utf8' | 'latin1';
-  /** Default: a minute; 0: none. */
+  /** Defaults to one minute. 0 disables the timeout. */
   timeoutMs?: number;
   signal?: AbortSignal;
-  /** Instead of `toolEnvironment`. */
+  /** The command's environment. Defaults to `toolEnvironment`. */
   env?: Readonly<Record<string, string>>;
 }
 
 export const defaultTimeoutMs = 60_000;
 export const maxOutputBytes = 64 * 2 ** 20;
 
-/** Runs to the end and never throws for an exit code; a missing tool has exit code undefined. */
+/**
+ * Runs a command to completion without throwing on a non-zero exit code. The exit code is undefined if the
+ * tool is missing.
+ */
 export async function tryCommand(
   command: string,
   args: readonly string[],
@@ -66,7 +70,7 @@ export async function tryCommand(
   };
   const timer =
     timeoutMs > 0
-      ? systemClock.after(timeoutMs, () => stop(`ended after ${timeoutMs} ms`, 'SIGKILL'))
+      ? systemClock.after(timeoutMs, () => stop(`timed out after ${timeoutMs} ms`, 'SIGKILL'))
       : undefined;
   const onAbort = (): void => stop('The operation was aborted', 'SIGTERM');
   signal?.addEventListener('abort', onAbort, { once: true });
@@ -85,7 +89,7 @@ export async function tryCommand(
   };
 }
 
-/** Gives the output; throws ApiError InternalError with what the tool said when it fails. */
+/** Runs a command and returns its stdout. If it fails, throws ApiError InternalError with its stderr. */
 export async function runCommand(
   command: string,
   args: readonly string[],
@@ -94,7 +98,7 @@ export async function runCommand(
   return outputOf(command, args, await tryCommand(command, args, options));
 }
 
-/** Throws ApiError InternalError if the tool has failed. */
+/** Returns the command's stdout, or throws ApiError InternalError if the command failed. */
 export function outputOf(
   command: string,
   args: readonly string[],

@@ -1,21 +1,27 @@
-/** What the agent has to do about its tasks as a whole. Pure: wanted and held tasks in, actions out. */
+/**
+ * Compares the tasks bound to the node with the agent's local records, and returns the actions to take. Pure
+ * functions.
+ */
 import type { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import type { TaskRecord } from './task/task-record.ts';
 
 export type Action =
   | { do: 'run'; task: Task }
-  /** The object changed; the runner goes on with the new one. */
+  /** The Task object changed, so the runner must use the new version. */
   | { do: 'update'; task: Task }
   | { do: 'stop'; uid: string; graceSeconds: number }
-  /** Nothing of it is left here: the API server may let go of it. */
+  /** Nothing of the task remains on the node, so the API server can finish deleting it. */
   | { do: 'confirm'; task: Task }
   | { do: 'forget'; uid: string };
 
-/** Grace of a task whose object is gone: somebody else may already run in its place (guarantee R5). */
+/**
+ * The grace period for a task whose object no longer exists. It is short because a replacement may already be
+ * running (guarantee R5).
+ */
 const vanishedGraceSeconds = 5;
 
-/** What matters of a record here. */
+/** The fields of a task record that the decision needs. */
 type Held = Pick<TaskRecord, 'uid' | 'task' | 'cleaned'>;
 
 export function decideNode(desired: readonly Task[], held: readonly Held[]): Action[] {
@@ -32,7 +38,7 @@ function decideWanted(task: Task, record: Held | undefined): Action[] {
   const isOver = isTerminal(task.status.phase);
   if (!record) {
     if (deletionTimestamp) return [{ do: 'confirm', task }];
-    // A unit of a reservation keeps room and runs nothing.
+    // A placeholder task of a reservation only holds capacity and runs no containers.
     return isOver || task.spec.reservation !== undefined ? [] : [{ do: 'run', task }];
   }
   const actions: Action[] = record.task === task ? [] : [{ do: 'update', task }];

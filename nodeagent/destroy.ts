@@ -1,6 +1,7 @@
 /**
- * The end of a node: every container, mount and cgroup its agent has left, removed. The agent must have
- * ended before. Repeatable. The records of its tasks stay, and say so: an agent may go on with them.
+ * Tears down a node by removing every container, mount and cgroup that its agent left. The agent must have
+ * exited first. Idempotent. Task records are retained and marked as stopped, so that a later agent can resume
+ * from them.
  */
 import { dirname } from 'node:path';
 import { sleep, systemClock } from '../lib/clock.ts';
@@ -22,7 +23,9 @@ export interface NodeRemains {
   runDirectory: string;
   /** `/gantry/<cluster>/<node>`. */
   cgroupParent: string;
-  /** What containers have to end by themselves. Default: nothing, as their data go with them. */
+  /**
+   * How long containers get to exit after SIGTERM. Defaults to 0, because their data is deleted with them.
+   */
   graceMs?: number;
 }
 
@@ -41,14 +44,14 @@ export async function destroyNode({
   await removeNodeNetwork(runDirectory);
   await unmountTaskNetworks(runDirectory);
   await removeStrayDirectories(volumeDirectoryIn(rootDirectory), new Set());
-  // Whatever else an agent that was killed has left mounted, on its way up for instance.
+  // Unmount anything else that a killed agent left mounted, for example during its startup.
   await unmountBelow(rootDirectory);
   await removeCgroup(cgroupParent);
 }
 
 /**
- * Ends what is left in the group, and removes it with all below it from every hierarchy; its parent too, when
- * nothing else is in that.
+ * Kills the processes in a cgroup and removes it with its descendants from every hierarchy. Also removes its
+ * parent if that is then empty.
  */
 export async function removeCgroup(path: string): Promise<void> {
   const cgroups = await detectCgroups();
@@ -59,7 +62,7 @@ export async function removeCgroup(path: string): Promise<void> {
   if (parent !== '/') await cgroups.removeIfEmpty(parent);
 }
 
-/** Containers of the node's own engine, and then that. */
+/** Deletes the containers of the node's own containerd instance, and then stops containerd. */
 async function destroyEngine({
   graceMs,
   ...place

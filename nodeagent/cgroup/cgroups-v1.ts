@@ -1,4 +1,7 @@
-/** Control groups, version 1: one hierarchy per controller, and a group in each. */
+/**
+ * The cgroup v1 implementation. Each controller has its own hierarchy, so a cgroup has one directory per
+ * controller.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,10 +47,13 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
     writeSettings(settingsV1(limits), (file) => join(this.root, file.split('.')[0] ?? '', path));
   }
 
-  /** In this version it holds only for the very group a process is in, which may be one that an engine made below. */
+  /**
+   * Limits disk bandwidth. In cgroup v1 the limit is not inherited, so it is also set on any child cgroups
+   * that the container runtime created.
+   */
   async limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void> {
     const groups = await groupTree(join(this.root, 'blkio', path));
-    if (groups.length === 0) throw new Error('it has no group of the controller blkio');
+    if (groups.length === 0) throw new Error('the container has no blkio cgroup');
     for (const group of groups)
       for (const way of ['read', 'write'])
         writeFileSync(join(group, `blkio.throttle.${way}_bps_device`), `${disk} ${bytesPerSecond}`);
@@ -73,7 +79,10 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
     };
   }
 
-  /** Every process is in every hierarchy: one of them finds all. */
+  /**
+   * Returns the cgroup's directory in the pids hierarchy. Every process is in every hierarchy, so one is
+   * enough to list them all.
+   */
   directory(path: string): string {
     return join(this.root, 'pids', path);
   }
@@ -82,7 +91,10 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
     return killProcesses(this.directory(path), this.clock);
   }
 
-  /** The runtime makes its path in hierarchies that carry no limits too (systemd, unified, blkio, …). */
+  /**
+   * Removes the cgroup from all hierarchies, because the runtime also creates it in those where Gantry sets
+   * no limits (systemd, unified, blkio, …).
+   */
   async remove(path: string): Promise<void> {
     for (const hierarchy of await this.#hierarchies()) await removeTree(join(hierarchy, path), this.clock);
   }

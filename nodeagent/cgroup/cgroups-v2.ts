@@ -1,4 +1,6 @@
-/** Control groups, version 2: one hierarchy, controllers enabled from the top down. */
+/**
+ * The cgroup v2 implementation. There is a single hierarchy, and controllers are enabled from the top down.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -19,7 +21,7 @@ import { GroupTree } from './group-tree.ts';
 
 const controllers = ['cpu', 'memory', 'pids'];
 
-/** runc's formula: 2…262144 shares to a weight of 1…10000. */
+/** Converts cgroup v1 CPU shares (2…262144) to a cgroup v2 weight (1…10000), using runc's formula. */
 export function cpuWeight(shares: number): number {
   return 1 + Math.floor(((shares - 2) * 9999) / 262142);
 }
@@ -33,7 +35,10 @@ export function settingsV2({ cpuMilli, cpuShares, memoryBytes, pids, isIdle }: G
   return settings;
 }
 
-/** Of io.stat, a line for each disk: `254:0 rbytes=4096 wbytes=0 rios=1 …`. */
+/**
+ * Sums the bytes read and written in io.stat, which has one line per disk: `254:0 rbytes=4096 wbytes=0 rios=1
+ * …`.
+ */
 export function diskBytesIn(stat: string): number {
   return [...stat.matchAll(/ [rw]bytes=(\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
 }
@@ -43,7 +48,7 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
   protected readonly effectiveCpus = 'cpuset.cpus.effective';
   protected readonly controllers = controllers;
 
-  /** A group has the controllers that the one above it passes on. */
+  /** Creates a child cgroup, after enabling the controllers in its parent's cgroup.subtree_control. */
   async createBelow(path: string): Promise<void> {
     const above = join(this.root, dirname(path));
     const passedOn = controllers.map((controller) => `+${controller}`).join(' ');
@@ -55,7 +60,10 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
     writeSettings(settingsV2(limits), () => join(this.root, path));
   }
 
-  /** The controller is passed on from the top down, and not by everybody who makes groups. */
+  /**
+   * Limits disk bandwidth. First enables the io controller in every ancestor, because not every tool that
+   * creates cgroups does so.
+   */
   async limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void> {
     const names = path.split('/').filter(Boolean);
     for (const [at] of names.entries())
@@ -89,7 +97,10 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
     return join(this.root, path);
   }
 
-  /** The kernel kills the whole tree at once (≥ 5.14); older ones are killed process by process. */
+  /**
+   * Kills all processes in the cgroup tree: at once through cgroup.kill on Linux 5.14 and later, otherwise
+   * one by one.
+   */
   async killAll(path: string): Promise<void> {
     const directory = this.directory(path);
     await writeFile(join(directory, 'cgroup.kill'), '1', { flag: 'r+' }).catch(() => {});

@@ -1,4 +1,4 @@
-/** Which version of control groups this machine has (control-groups.ts says what they can do). */
+/** Detects which cgroup version this machine uses. The interface common to both is in control-groups.ts. */
 import { readFile } from 'node:fs/promises';
 import { CgroupsV1 } from './cgroups-v1.ts';
 import { CgroupsV2 } from './cgroups-v2.ts';
@@ -6,7 +6,10 @@ import type { Cgroups } from './control-groups.ts';
 
 export type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 
-/** The groups of this machine; undefined when it has none we know. */
+/**
+ * Returns the implementation for this machine's cgroup version, or undefined if no supported cgroup file
+ * system is mounted.
+ */
 export async function detectCgroups(root = '/sys/fs/cgroup'): Promise<Cgroups | undefined> {
   if (process.platform !== 'linux') return undefined;
   const mounts = await readFile('/proc/self/mounts', 'utf8');

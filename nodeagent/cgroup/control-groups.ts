@@ -1,8 +1,8 @@
 /**
- * Control groups of nodes and tasks, one interface over both versions of the kernel's. Containers' own
- * groups are the runtime's; it makes them below a task's.
+ * A common interface over cgroup v1 and v2 for the cgroups of nodes and tasks. The container runtime creates
+ * each container's cgroup below that of its task.
  *
- * `path` is absolute inside the hierarchy: `/gantry/<cluster>/<node>/<task uid>`.
+ * `path` is absolute within the hierarchy: `/gantry/<cluster>/<node>/<task uid>`.
  */
 import type { GroupLimits } from '../task/limits.ts';
 
@@ -13,39 +13,57 @@ export interface GroupUsage {
   cpuNanos: number;
   throttledPeriods: number;
   memoryBytes: number;
-  /** Memory that cannot simply be dropped: without the inactive page cache. */
+  /** The memory usage minus the inactive page cache, which the kernel can easily reclaim. */
   workingSetBytes: number;
-  /** Memory of the processes themselves, no page cache. */
+  /** The anonymous memory of the processes, excluding the page cache. */
   rssBytes: number;
   pids: number;
-  /** Processes killed for want of memory, so far. */
+  /** The cumulative number of processes killed by the OOM killer. */
   oomKills: number;
-  /** Read from disks and written to them so far; absent where nobody counts. */
+  /** The cumulative bytes read from and written to disks. Unset if disk I/O is not measured. */
   diskBytes?: number;
-  /** Through its own network so far, in and out together; no group knows that. */
+  /**
+   * The cumulative bytes sent and received in the task's network namespace. This value does not come from the
+   * cgroup.
+   */
   networkBytes?: number;
 }
 
 export interface Cgroups {
   readonly version: 1 | 2;
-  /** The directory below which all its processes are listed, in files `cgroup.procs`. */
+  /**
+   * Returns the directory whose `cgroup.procs` files, including those in subdirectories, list all of the
+   * cgroup's processes.
+   */
   directory(path: string): string;
-  /** Makes the group and its parents, in all hierarchies that carry limits. Existing ones stay. */
+  /**
+   * Creates the cgroup and its parents in all hierarchies where limits are set. Existing cgroups are
+   * unchanged.
+   */
   create(path: string): Promise<void>;
-  /** Makes a group below one that `create` made. An existing one stays. */
+  /** Creates a child of a cgroup that `create` created. Does nothing if the child exists. */
   createBelow(path: string): Promise<void>;
   limit(path: string, limits: GroupLimits): Promise<void>;
-  /** Bytes a second that the group may read from the disk (`254:0`), and may write. Throws what the kernel says. */
+  /**
+   * Limits the cgroup's reads from and writes to a disk (such as `254:0`), in bytes per second each. Throws
+   * the kernel's error.
+   */
   limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void>;
-  /** Cores its processes run on, `0-3`; undefined when it has none, or no cpuset controller. */
+  /**
+   * Returns the CPUs that the cgroup's processes run on, such as `0-3`. Undefined if it has no processes or
+   * no cpuset controller.
+   */
   cpus(path: string): string | undefined;
   setCpus(path: string, cpus: string): Promise<void>;
-  /** Zeros when there is no such group. */
+  /** Returns the cgroup's resource usage, or zeros if the cgroup does not exist. */
   usage(path: string): GroupUsage;
-  /** Kills every process in the group and below it; resolves when none is left, throws when some cannot be killed. */
+  /**
+   * Kills every process in the cgroup and its descendants. Resolves when none remain, and throws if some
+   * cannot be killed.
+   */
   killAll(path: string): Promise<void>;
-  /** Removes the group and all below it from every hierarchy. It must be empty of processes. */
+  /** Removes the cgroup and its descendants from every hierarchy. They must contain no processes. */
   remove(path: string): Promise<void>;
-  /** Removes the group from the hierarchies where nothing is below it. */
+  /** Removes the cgroup from each hierarchy in which it has no children or processes. */
   removeIfEmpty(path: string): Promise<void>;
 }

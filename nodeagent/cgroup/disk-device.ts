@@ -1,13 +1,20 @@
-/** Which disk a directory is on, as control groups name it: `254:0`. Limits are for whole disks, not for partitions. */
+/**
+ * Finds the disk that holds a directory, as the `major:minor` number that cgroups use (`254:0`). I/O limits
+ * apply to whole disks, not partitions.
+ */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-/** Undefined where there is none that the kernel could limit, as in memory or on another machine. */
+/**
+ * Returns the disk's device number, or undefined if the directory is not on a block device (such as tmpfs or
+ * a network file system).
+ */
 export async function diskDeviceOf(directory: string, sysfs = '/sys'): Promise<string | undefined> {
   const { dev } = await stat(directory);
   const direct = await wholeDisk(deviceNumber(dev), sysfs);
   if (direct !== undefined) return direct;
-  // Some file systems (btrfs) have numbers of their own, and say what they are on only where they are mounted.
+  // Some file systems (btrfs) report a virtual device number. Only the mount table shows their underlying
+  // device.
   const source = sourceIn(await readFile('/proc/self/mountinfo', 'utf8'), deviceNumber(dev));
   const { rdev = 0 } = source?.startsWith('/dev/') ? await stat(source).catch(() => ({ rdev: 0 })) : {};
   return rdev === 0 ? undefined : wholeDisk(deviceNumber(rdev), sysfs);
@@ -28,7 +35,10 @@ export function deviceNumber(dev: number): string {
   return `${major}:${minor}`;
 }
 
-/** Of what `stat` says. Linux's encoding: 12 bits of the major number stand between 8 and 12 of the minor one. */
+/**
+ * Splits a device number from `stat`. In Linux's encoding, 12 bits of the major number lie between the low 8
+ * and the next 12 bits of the minor number.
+ */
 export function majorAndMinor(dev: number): { major: number; minor: number } {
   return {
     major: ((dev >>> 8) & 0xfff) | (Math.floor(dev / 2 ** 32) & ~0xfff),
@@ -36,7 +46,10 @@ export function majorAndMinor(dev: number): { major: number; minor: number } {
   };
 }
 
-/** Of the mount with this device: what stands after the dash, behind the type. */
+/**
+ * Returns the source of the mount with this device number. In a mountinfo line, the source follows the dash
+ * and the file system type.
+ */
 export function sourceIn(mountinfo: string, device: string): string | undefined {
   const line = mountinfo.split('\n').find((each) => each.split(' ')[2] === device);
   return line?.split(' - ')[1]?.split(' ')[1];

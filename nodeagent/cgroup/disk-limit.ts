@@ -1,4 +1,7 @@
-/** How fast a container may read from the node's disk and write to it: of its own group, as runtimes keep no such limits. */
+/**
+ * Limits a container's disk read and write bandwidth. The agent sets the limit on the container's cgroup
+ * itself, because runtimes do not.
+ */
 import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -6,7 +9,10 @@ import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
-/** Resolves with why the limit that the container has is not kept; undefined: it is, or there is none. */
+/**
+ * Applies the container's disk bandwidth limit. Returns a warning if it cannot be enforced, or undefined if
+ * it was applied or there is none.
+ */
 export async function limitDisk(
   node: Pick<NodeFacts, 'cgroups' | 'cgroupParent' | 'disk'>,
   record: Pick<TaskRecord, 'uid'>,
@@ -17,11 +23,11 @@ export async function limitDisk(
   if (rate === undefined) return undefined;
   const { cgroups, disk } = node;
   if (!cgroups || disk === undefined)
-    return `container ${container.name} uses the disk without a limit: the node has none that could be limited`;
+    return `the disk bandwidth limit of container ${container.name} is not enforced: the node has no block device that supports I/O limits`;
   try {
     await cgroups.limitDisk(`${taskCgroup(node, record)}/${cid}`, disk, rate);
     return undefined;
   } catch (error) {
-    return `container ${container.name} uses the disk without a limit: ${messageOf(error)}`;
+    return `the disk bandwidth limit of container ${container.name} is not enforced: ${messageOf(error)}`;
   }
 }

@@ -1,26 +1,35 @@
 /**
- * Reading, writing and removing control group files: what both versions share. Reading and writing is synchronous: it
- * is the kernel's memory, not a disk, and waiting in line for a thread costs several times as much.
+ * Helpers to read, write and remove cgroup files, shared by cgroup v1 and v2. Reads and writes are
+ * synchronous: the files are in kernel memory, and queueing for the thread pool would cost several times as
+ * much.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
-/** File name to value, in the order they must be written; some kernels do not have every file. */
+/**
+ * Cgroup file names and values, in the order they must be written. An entry marked 'if there' is skipped if
+ * the kernel lacks that file.
+ */
 export type GroupSettings = [file: string, value: string, when?: 'if there'][];
 
 const removalTries = 50;
 const removalPauseMs = 20;
-/** The kernel takes its time for a process with much memory; one that waits for a broken disk it never ends. */
+/**
+ * How long to wait for killed processes to exit. A process with a lot of memory exits slowly, and one blocked
+ * on a broken disk never does.
+ */
 const killLimitMs = 10_000;
 
-/** One number in a file; 0 when there is no such file. */
+/** Reads a file that holds a single number. Returns 0 if the file does not exist. */
 export function readNumber(path: string): number {
   return Number(readIfThere(path).trim()) || 0;
 }
 
-/** Some of the `name value` lines of a file such as memory.stat, which has dozens; absent ones are left out. */
+/**
+ * Reads the given fields from a file of `name value` lines, such as memory.stat. Missing fields are omitted.
+ */
 export function readFields<N extends string>(path: string, names: readonly N[]): Partial<Record<N, number>> {
   const text = `\n${readIfThere(path)}`;
   const fields: Partial<Record<N, number>> = {};
@@ -39,13 +48,19 @@ export function readIfThere(path: string): string {
   }
 }
 
-/** The kernel (≥ 5.15) lets any other group go before an idle one, at once; such a group takes no weight, so it is woken for that. */
+/**
+ * Adds cpu.idle (Linux 5.15 and later), which lets any other cgroup preempt this one immediately. The kernel
+ * rejects weight changes on an idle cgroup, so the flag is cleared while the weight is written.
+ */
 export function withIdle(weight: GroupSettings, isIdle = false): GroupSettings {
   if (!isIdle) return weight;
   return [['cpu.idle', '0', 'if there'], ...weight, ['cpu.idle', '1', 'if there']];
 }
 
-/** Throws the kernel's own error (EBUSY: more is in use) at the first value it does not take. */
+/**
+ * Writes the settings in order. Throws the kernel's error for the first rejected value (EBUSY if usage
+ * exceeds the new limit).
+ */
 export function writeSettings(settings: GroupSettings, directoryOf: (file: string) => string): void {
   for (const [file, value, when] of settings) {
     const path = join(directoryOf(file), file);
@@ -54,8 +69,8 @@ export function writeSettings(settings: GroupSettings, directoryOf: (file: strin
 }
 
 /**
- * Whether the kernel keeps account of swap. In the second version only groups have that file, not the root of all;
- * where none limits memory yet, nothing speaks against it.
+ * Returns whether the kernel has swap accounting enabled. In cgroup v2 the root has no memory.swap.max, so a
+ * child cgroup is checked. If no child has the memory controller yet, assumes true.
  */
 export function limitsSwap(root = '/sys/fs/cgroup'): boolean {
   const memory = join(root, 'memory');
@@ -65,7 +80,10 @@ export function limitsSwap(root = '/sys/fs/cgroup'): boolean {
   return group === undefined || existsSync(join(root, group, 'memory.swap.max'));
 }
 
-/** The directory and all below it, deepest first: the order in which groups can be removed. */
+/**
+ * Returns the directory and all its subdirectories, deepest first, which is the order in which cgroups can be
+ * removed.
+ */
 export async function groupTree(directory: string): Promise<string[]> {
   const entries = await readdir(directory, { withFileTypes: true }).catch(() => undefined);
   if (!entries) return [];
@@ -82,7 +100,10 @@ export async function processesIn(directory: string): Promise<number[]> {
   return lists.flatMap((text) => text.split('\n').filter(Boolean).map(Number));
 }
 
-/** Where the processes are: in the group itself, or in one that an engine made below it; undefined when there are none. */
+/**
+ * Returns the first cgroup that contains processes: this one, or a descendant that the container runtime
+ * created. Undefined if there are no processes.
+ */
 export function inhabitedGroup(directory: string): string | undefined {
   if (readIfThere(join(directory, 'cgroup.procs')) !== '') return directory;
   for (const name of groupsBelow(directory)) {
@@ -101,7 +122,10 @@ function groupsBelow(directory: string): string[] {
   }
 }
 
-/** Kills until nobody is left: a group may fork faster than one round sees. Throws when somebody is, in the end. */
+/**
+ * Kills processes repeatedly until the cgroup is empty, because they may fork in between. Throws if any
+ * remain after the timeout.
+ */
 export async function killProcesses(directory: string, clock: Clock): Promise<void> {
   const untilMs = clock.monotonicMs() + killLimitMs;
   for (let pids = await processesIn(directory); pids.length > 0; pids = await processesIn(directory)) {
@@ -109,20 +133,23 @@ export async function killProcesses(directory: string, clock: Clock): Promise<vo
       try {
         process.kill(pid, 'SIGKILL');
       } catch {
-        // Gone since the list was read.
+        // The process has exited since the list was read.
       }
     }
-    if (clock.monotonicMs() >= untilMs) throw new Error(`processes ${pids.join(', ')} cannot be killed`);
+    if (clock.monotonicMs() >= untilMs) throw new Error(`failed to kill processes ${pids.join(', ')}`);
     await sleep(clock, removalPauseMs);
   }
 }
 
-/** Leaves it where it is when something is in it, or it is not there. */
+/** Removes the cgroup directory. Does nothing if the cgroup is not empty or does not exist. */
 export async function removeIfEmpty(directory: string): Promise<void> {
   await rmdir(directory).catch(() => undefined);
 }
 
-/** rmdir is refused for a moment after the last process of a group died. */
+/**
+ * Removes a cgroup and its descendants. Retries, because rmdir fails briefly after a cgroup's last process
+ * exits.
+ */
 export async function removeTree(directory: string, clock: Clock): Promise<void> {
   for (const group of await groupTree(directory)) {
     for (let left = removalTries; left > 0; left--) {

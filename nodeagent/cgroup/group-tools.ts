@@ -1,4 +1,7 @@
-/** Making a node's control group and its parents through cgroup-tools, which know both versions of the kernel's. */
+/**
+ * Creates a node's cgroup and its parents with cgcreate from cgroup-tools, which supports both cgroup v1 and
+ * v2.
+ */
 import { runCommand } from '../command.ts';
 
 export type CreateGroup = (controllers: readonly string[], path: string) => Promise<void>;

@@ -1,4 +1,7 @@
-/** What both versions of the kernel's control groups have in common: where they are, how a node's are made, and who runs on which cores. */
+/**
+ * The base class for cgroup v1 and v2. It holds the mount point, creates node cgroups, and reads and sets
+ * cpusets.
+ */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -6,12 +9,12 @@ import { inhabitedGroup, readIfThere } from './group-files.ts';
 import { type CreateGroup, createGroup } from './group-tools.ts';
 
 export abstract class GroupTree {
-  /** Where the hierarchies, or the one there is, are mounted. */
+  /** The cgroup mount point, such as /sys/fs/cgroup. */
   protected readonly root: string;
   protected readonly clock: Clock;
-  /** Those that carry limits. */
+  /** The controllers in which Gantry sets limits. */
   protected abstract readonly controllers: readonly string[];
-  /** The file that tells the cores a group has. */
+  /** The name of the file that lists a cgroup's effective CPUs. */
   protected abstract readonly effectiveCpus: string;
   readonly #createGroup: CreateGroup;
 
@@ -25,7 +28,7 @@ export abstract class GroupTree {
     return this.#createGroup(this.controllers, path);
   }
 
-  /** Where the group is in the hierarchy that has to do with cores. */
+  /** Returns the cgroup's directory in the hierarchy that has the cpuset controller. */
   protected abstract cpuDirectory(path: string): string;
 
   cpus(path: string): string | undefined {

@@ -8,9 +8,9 @@ import { qualifiedNameError } from '../../api/meta/names.ts';
 import type { Logger } from '../../lib/logger.ts';
 
 export interface DeviceNode {
-  /** In the container. */
+  /** The device's path in the container. */
   path: string;
-  /** On the node, where that is another. */
+  /** The device's path on the node, if it differs from `path`. */
   hostPath?: string;
   type?: string;
   major?: number;
@@ -18,11 +18,11 @@ export interface DeviceNode {
   fileMode?: number;
   uid?: number;
   gid?: number;
-  /** `rwm`, or some of it. */
+  /** The cgroup device permissions: any combination of `r`, `w` and `m`. */
   permissions?: string;
 }
 
-/** What is added to a container. */
+/** The environment variables, device nodes, mounts and hooks to add to a container that uses a device. */
 export interface ContainerEdits {
   env?: string[];
   deviceNodes?: DeviceNode[];
@@ -31,10 +31,10 @@ export interface ContainerEdits {
 }
 
 export interface Device {
-  /** `vendor.com/class`: the extended resource it is one of. */
+  /** The extended resource that this device counts towards, as `vendor.com/class`. */
   resource: string;
   name: string;
-  /** Those of its kind first, then its own. */
+  /** The edits common to all devices of this kind, followed by the device's own. */
   edits: ContainerEdits[];
 }
 
@@ -44,7 +44,10 @@ interface Spec {
   containerEdits?: ContainerEdits;
 }
 
-/** Later directories win. A device called `all` stands for the others of its kind and is none of its own. */
+/**
+ * Reads the devices from the CDI spec files. Later directories override earlier ones. A device named `all` is
+ * skipped, because it is an alias for all devices of its kind.
+ */
 export async function readDevices(directories: readonly string[], logger: Logger): Promise<Device[]> {
   const devices = new Map<string, Device>();
   for (const directory of directories) {
@@ -54,7 +57,10 @@ export async function readDevices(directories: readonly string[], logger: Logger
         const spec = parseSpec(await readFile(join(directory, file), 'utf8'), await yamlParser(file));
         for (const device of devicesOf(spec)) devices.set(qualifiedName(device), device);
       } catch (error) {
-        logger.warn({ file: join(directory, file), err: error }, 'this file describes no devices');
+        logger.warn(
+          { file: join(directory, file), err: error },
+          'ignoring a CDI spec file that is invalid or unreadable',
+        );
       }
     }
   }
@@ -77,14 +83,15 @@ async function yamlParser(file: string): Promise<Parse> {
   return file.endsWith('.json') ? JSON.parse : (await import('yaml')).default.parse;
 }
 
-/** Throws Error saying what is wrong. */
+/** Parses a CDI spec. Throws an Error that describes the problem if the spec is invalid. */
 function parseSpec(text: string, parse: Parse): Spec {
   const spec = parse(text) as Partial<Spec> | null;
   const problem = typeof spec?.kind === 'string' ? qualifiedNameError(spec.kind) : 'is missing';
-  if (problem || !spec?.kind?.includes('/')) throw new Error(`kind ${problem ?? 'wants a vendor'}`);
+  if (problem || !spec?.kind?.includes('/'))
+    throw new Error(`kind ${problem ?? 'must have a vendor prefix, as in vendor.com/class'}`);
   if (!Array.isArray(spec.devices)) throw new Error('devices must be a list');
   for (const { name } of spec.devices)
     if (typeof name !== 'string' || !/^[A-Za-z0-9][A-Za-z0-9_.:-]*$/.test(name))
-      throw new Error(`${JSON.stringify(name)} is no name of a device`);
+      throw new Error(`${JSON.stringify(name)} is not a valid device name`);
   return spec as Spec;
 }

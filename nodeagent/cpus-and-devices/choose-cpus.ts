@@ -1,10 +1,13 @@
-/** Which containers get cores of their own, and which cores. Pure. */
+/** Decides which containers get exclusive CPUs, and which CPUs they get. Pure functions. */
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { qosClass } from '../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 
-/** kubelet's rule: whole cores of a Guaranteed task, but not those that are lent to it. 0: it shares. */
+/**
+ * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
+ * the task must be Guaranteed and the CPU limit a whole number. Tasks on reclaimed resources get none.
+ */
 export function ownCpuCount(
   task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
   container: Container,
@@ -15,8 +18,8 @@ export function ownCpuCount(
 }
 
 /**
- * `count` of the free logical cpus; undefined when there are fewer. Whole physical cores first, so that as few
- * tasks as possible share one; `coreOf` names the core a cpu is a thread of.
+ * Chooses `count` of the free logical CPUs, or returns undefined if too few are free. Prefers whole physical
+ * cores, so that few tasks share a core. `coreOf` returns the physical core of a logical CPU.
  */
 export function chooseCpus(
   free: readonly number[],

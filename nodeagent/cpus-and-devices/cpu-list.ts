@@ -1,4 +1,4 @@
-/** Lists of cores as the kernel writes them: `0-3,8`. */
+/** Parses and formats CPU lists in the kernel's format, such as `0-3,8`. */
 
 export function parseCpuList(text: string): number[] {
   return text

@@ -1,9 +1,9 @@
 /**
- * Cores of their own for containers that ask for whole ones in a Guaranteed task (kubelet's static cpu policy). All
- * others share the rest, which shrinks and grows with that.
+ * Assigns exclusive CPUs to containers of Guaranteed tasks that request whole CPUs, like the kubelet's static
+ * CPU policy. All other containers share the remaining CPUs.
  *
- * Invariant: who has which core is in the records, on disk, before a container starts with it; nobody else is
- * put on it from then on, and whoever was there before is moved away.
+ * Invariant: an assignment is stored in the task record on disk before the container starts. From then on no
+ * other container is placed on those CPUs, and containers that were using them are moved off.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -14,18 +14,18 @@ import { chooseCpus, ownCpuCount } from './choose-cpus.ts';
 import { formatCpuList, parseCpuList } from './cpu-list.ts';
 
 export interface CpuPoolOptions {
-  /** The logical cpus of the machine, and which physical core each is a thread of. */
+  /** Maps each logical CPU of the machine to its physical core. */
   cpus: ReadonlyMap<number, string>;
-  /** So many, the first ones, are never given away. */
+  /** The number of CPUs, counted from the first, that are never assigned exclusively. */
   reserved: number;
   records: () => readonly TaskRecord[];
   cgroups: Pick<Cgroups, 'cpus' | 'setCpus'>;
-  /** The group of a task; those of its containers are below it. */
+  /** Returns the task's cgroup path, which is the parent of its containers' cgroups. */
   groupOf: (record: TaskRecord) => string;
   logger: Logger;
 }
 
-/** How often cores of containers that ended go back to the others. */
+/** How often the CPUs of exited containers are returned to the shared pool. */
 const settleMs = 10_000;
 
 export class CpuPool {
@@ -49,8 +49,8 @@ export class CpuPool {
   }
 
   /**
-   * The cores the container is to run on, as in cpuset.cpus; what is its alone is written into its record.
-   * Undefined: too few are free now.
+   * Returns the CPUs that the container must run on, in cpuset.cpus format, and stores any exclusive CPUs in
+   * its record. Returns undefined if too few CPUs are free.
    */
   async assign(task: TaskRecord, container: Container, own: ContainerRecord): Promise<string | undefined> {
     const count = ownCpuCount(task.task.spec, container);
@@ -66,7 +66,7 @@ export class CpuPool {
     return own.cpus ?? this.#shared();
   }
 
-  /** What containers other than `own` have alone. */
+  /** Returns the CPUs assigned exclusively to containers other than `own`. */
   #taken(own?: ContainerRecord): Set<number> {
     const held = this.#options
       .records()
@@ -80,7 +80,10 @@ export class CpuPool {
     return formatCpuList(this.#all.filter((cpu) => !taken.has(cpu)));
   }
 
-  /** Goes by what the kernel has, not by what was written last. */
+  /**
+   * Updates the cpuset of each running container. Compares with the kernel's current value, not with the last
+   * value written.
+   */
   async #settle(): Promise<void> {
     const { records, cgroups, groupOf, logger } = this.#options;
     const shared = this.#shared();
@@ -91,10 +94,13 @@ export class CpuPool {
         const path = `${groupOf(record)}/${cid}`;
         const wanted = container.cpus ?? shared;
         const present = cgroups.cpus(path);
-        // It is not there yet, or no more.
+        // `present` is undefined if the container has not started yet or has exited.
         if (present === undefined || present === wanted) continue;
         await cgroups.setCpus(path, wanted).catch((error: unknown) => {
-          logger.warn({ cid, wanted, err: error }, 'a container stays on the cores it has');
+          logger.warn(
+            { cid, wanted, err: error },
+            'failed to update the cpuset of a container; it stays on its current CPUs',
+          );
         });
       }
     }

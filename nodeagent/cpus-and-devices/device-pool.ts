@@ -1,7 +1,8 @@
 /**
- * Which container has which device. Whole ones the scheduler counts and the node hands out; a container keeps its
- * own over restarts, as it is in its record. Shared ones, GPUs by the thousandth, are told by name, and the bind says
- * on the task which it has.
+ * Assigns devices to containers. For whole devices, the scheduler only counts them and the node picks which
+ * ones. A container keeps them across restarts, because they are stored in its record. Shared devices (GPUs
+ * allocated in thousandths) are listed by name in the node's status, and binding writes the chosen ones into
+ * the task's spec.
  */
 
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
@@ -17,7 +18,7 @@ export class DevicePool {
   readonly #shared: readonly Device[];
   readonly #records: () => readonly TaskRecord[];
 
-  /** `sharedKinds`: `vendor.com/class` of devices that tasks may have parts of. */
+  /** `sharedKinds` lists the device kinds (`vendor.com/class`) of which a task may request a fraction. */
   constructor(
     devices: readonly Device[],
     records: () => readonly TaskRecord[],
@@ -29,7 +30,10 @@ export class DevicePool {
     this.#records = records;
   }
 
-  /** For the node's capacity: how many there are of each, and the thousandths of those that are shared. */
+  /**
+   * Returns the device entries for the node's capacity: a count for each kind of whole device, and a total in
+   * thousandths for shared devices.
+   */
   capacity(): Record<string, string> {
     const counts = new Map<string, number>();
     for (const { resource } of this.#whole) counts.set(resource, (counts.get(resource) ?? 0) + 1);
@@ -37,12 +41,15 @@ export class DevicePool {
     return Object.fromEntries([...counts].map(([resource, count]) => [resource, String(count)]));
   }
 
-  /** For the node's status: those of which tasks may have parts. */
+  /** Returns the shared devices, for the node's status. */
   shared(): NonNullable<NodeStatus['devices']> {
     return this.#shared.map((device) => ({ name: qualifiedName(device) }));
   }
 
-  /** Writes what it hands out into the container's record. Undefined: there are too few now. */
+  /**
+   * Assigns devices to the container, stores them in its record and returns their CDI edits. Returns
+   * undefined if too few are available.
+   */
   assign(
     container: Container,
     record: ContainerRecord,
@@ -60,7 +67,10 @@ export class DevicePool {
     return [...devices, ...parts].flatMap(({ edits }) => edits);
   }
 
-  /** What the task has parts of, for a container that asks for some. Undefined: one is no more. */
+  /**
+   * Returns the task's shared devices if this container requests a GPU fraction. Returns undefined if one of
+   * them no longer exists.
+   */
   #partsOf({ resources }: Container, { devices = {} }: Pick<TaskSpec, 'devices'>): Device[] | undefined {
     if (!resourceAmounts(resources.limits ?? resources.requests)[gpuMilli]) return [];
     const names = Object.keys(devices);
@@ -68,7 +78,10 @@ export class DevicePool {
     return found.length === names.length ? found : undefined;
   }
 
-  /** Only what is described here: other extended resources are counted and nothing more. */
+  /**
+   * Returns the container's requests for CDI devices. Other extended resources are only counted and need no
+   * assignment.
+   */
   #wanted({ resources }: Container): Record<string, number> {
     const known = new Set(this.#whole.map(({ resource }) => resource));
     const amounts = Object.entries(resourceAmounts(resources.limits ?? resources.requests));

@@ -1,4 +1,4 @@
-/** The logical cpus of this machine that are in use, by number, and the physical core each is a thread of. */
+/** Returns a map from each online logical CPU of this machine to its physical core. */
 import { readFile } from 'node:fs/promises';
 import { parseCpuList } from './cpu-list.ts';
 

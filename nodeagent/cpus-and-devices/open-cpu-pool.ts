@@ -1,4 +1,4 @@
-/** The pool of cores, where the agent's flags want one. */
+/** Creates the pool of exclusive CPUs if the agent runs with `--cpu-policy static`. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,7 +16,10 @@ export interface CpuPoolFlags {
   logger: Logger;
 }
 
-/** Throws ApiError BadRequest when the node cannot do what the flags want. */
+/**
+ * Returns undefined for `--cpu-policy none`. Throws ApiError BadRequest if the node cannot support the static
+ * policy.
+ */
 export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | undefined> {
   const { flags, cgroups, records, logger } = options;
   const { cpuPolicy, cgroupParent, reserves } = flags;
@@ -24,9 +27,11 @@ export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | unde
   const milli = [reserves.system, reserves.agent].map((list) => resourceAmounts(list)['cpu'] ?? 0);
   const reserved = Math.ceil(milli.reduce((sum, amount) => sum + amount) / 1000);
   if (reserved === 0)
-    throw refused('wants cpu in --system-reserved or --agent-reserved: a core that no task has alone');
+    throw refused(
+      'requires a cpu reservation in --system-reserved or --agent-reserved, so that at least one CPU stays shared',
+    );
   if (cgroups.cpus('/') === undefined)
-    throw refused('wants the cpuset controller, which is not mounted here');
+    throw refused('requires the cpuset cgroup controller, which is not mounted on this machine');
   const groupOf = (record: TaskRecord): string => taskCgroup({ cgroupParent }, record);
   return new CpuPool({ cpus: await machineCpus(), reserved, records, cgroups, groupOf, logger });
 }

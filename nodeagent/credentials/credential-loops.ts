@@ -19,7 +19,10 @@ interface Parts {
   clock: Clock;
 }
 
-/** The caller starts and stops them. Throws ApiError BadRequest when `--rotate-certificates` has no files to replace. */
+/**
+ * Creates the loops, which the caller starts and stops. Throws ApiError BadRequest if `--rotate-certificates`
+ * has no files to replace.
+ */
 export async function credentialLoops(
   { flags, config, client, serving, logger }: AgentContext,
   { server, apiAccess, clock }: Parts,
@@ -42,7 +45,7 @@ export async function credentialLoops(
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );
-  // On a server, the supervisor replaces these files.
+  // On a control plane machine, the supervisor replaces the certificate files instead of the agent.
   if (flags.rotateCertificates) {
     const certificates = ownCertificates(flags, config);
     loops.push(

@@ -1,6 +1,6 @@
 /**
- * The agent's view of the credentials record (api/kinds/access/credentials-record.ts). A copy on disk lets an agent that starts
- * while no API server answers refuse the certificates that it knew to be revoked.
+ * Watches the cluster's credentials record (api/kinds/access/credentials-record.ts). The record is cached on
+ * disk, so that an agent that starts while the API server is unreachable still rejects revoked certificates.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
   client: Client;
-  /** Where the copy is kept. */
+  /** The directory that holds the cached copy of the record. */
   directory: string;
   clock: Clock;
   logger: Logger;
@@ -29,14 +29,14 @@ export class CredentialsWatch {
   #data: RecordData = {};
   #saved: Promise<void> = Promise.resolve();
 
-  /** With the contents of the copy; `start` follows the API server. */
+  /** Creates a watch, initialized from the copy on disk. Call `start` to begin watching the API server. */
   static async open(options: CredentialsWatchOptions): Promise<CredentialsWatch> {
     const watch = new CredentialsWatch(options);
     try {
       watch.#data = JSON.parse(await readFile(watch.#file, 'utf8'));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
-        options.logger.warn({ err: error }, 'the copy of the revoked certificates cannot be read');
+        options.logger.warn({ err: error }, 'failed to read the cached list of revoked certificates');
     }
     return watch;
   }
@@ -49,12 +49,12 @@ export class CredentialsWatch {
     this.#logger = logger;
   }
 
-  /** The record as the API server has it; undefined until it has answered. */
+  /** The current record from the API server. Undefined until the first list has completed. */
   get current(): RecordData | undefined {
     return this.#informer.hasSynced ? this.#data : undefined;
   }
 
-  /** Calls `handler` now with what is known, and after every change. */
+  /** Calls `handler` immediately with the last known record, and again after every change. */
   follow(handler: (data: RecordData) => void): void {
     this.#handlers.push(handler);
     handler(this.#data);
@@ -77,7 +77,7 @@ export class CredentialsWatch {
       this.#saved = this.#saved
         .then(() => replaceFile(this.#file, JSON.stringify(data), 0o600))
         .catch((error: unknown) =>
-          this.#logger.warn({ err: error }, 'the copy of the revoked certificates cannot be written'),
+          this.#logger.warn({ err: error }, 'failed to write the cached list of revoked certificates'),
         );
     this.#data = data;
     for (const handler of this.#handlers) handler(data);

@@ -1,4 +1,6 @@
-/** A node's part in rotations of the cluster CA and of the service account keys (api/kinds/access/rotations.ts). */
+/**
+ * The node's side of rotating the cluster CA and the service account keys (api/kinds/access/rotations.ts).
+ */
 import { readFile } from 'node:fs/promises';
 import { entryIn } from '../../api/kinds/access/credentials-record.ts';
 import {
@@ -39,10 +41,13 @@ export interface NodeFiles {
   certificates: readonly Pick<Renewal, 'files' | 'wanted'>[];
 }
 
-/** A change of the record wakes the loop; this only repeats the report for a Node that was created again. */
+/**
+ * The resync interval. Changes to the credentials record wake the loop immediately, so the resync only
+ * restores the progress annotation on a recreated Node.
+ */
 const intervalMs = 5 * 60_000;
 
-/** The caller starts and stops it. */
+/** Returns the loop that performs this node's steps of a CA rotation. The caller starts and stops it. */
 export function followCaRotation(follower: NodeFollower, { caFile, certificates }: NodeFiles): Loop {
   const { client, clock } = follower;
   return follow<CaRotation>(follower, caRotation, async (rotation, signal) => {
@@ -53,7 +58,7 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
       if (isTrustedBy(await readFile(files.certificate, 'utf8'), root)) continue;
       const issued = await requestCertificate(client, wanted, { clock, signal });
       if (!isTrustedBy(issued.certPem, root))
-        throw new ApiError('Conflict', 'the leading controllers still sign with the previous CA');
+        throw new ApiError('Conflict', 'the controller leader still signs certificates with the previous CA');
       await replaceIdentity(files, issued);
     }
     if (rotation.phase === 'Finish') await trustOnly(caFile, root);
@@ -63,7 +68,10 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
   });
 }
 
-/** The caller starts and stops it. A node that missed the phase Reissue replaces its tokens in the phase Retire. */
+/**
+ * Returns the loop that renews tasks' tokens during a key rotation. The caller starts and stops it. A node
+ * that missed the Reissue phase renews them in the Retire phase.
+ */
 export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiAccess, 'renewTokens'>): Loop {
   let renewedFor: number | undefined;
   return follow<TokenKeyRotation>(follower, tokenKeyRotation, async ({ id, phase }) => {
@@ -74,7 +82,10 @@ export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiA
   });
 }
 
-/** `act` runs once for each step, until it succeeds; it returns whether the command waits for this node's report. */
+/**
+ * Returns a loop that runs `act` for each rotation step, retrying until it succeeds. `act` returns whether
+ * the rotation command waits for this node to acknowledge the step in an annotation.
+ */
 function follow<T extends Rotation<string>>(
   { node, client, credentials, clock, logger }: NodeFollower,
   { key, nodeAnnotation }: RotationNames,

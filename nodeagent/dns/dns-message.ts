@@ -1,7 +1,6 @@
 /**
- * Queries in, answers out, as bytes: what both transports of the DNS server share. Never throws on what a
- * stranger sends; what cannot be read as a query is answered with an error code or, when not even that makes
- * sense, not at all.
+ * Decodes DNS queries and encodes responses, for both UDP and TCP. Never throws on untrusted input: a
+ * malformed query gets an error response, or no response if even its header is unusable.
  */
 import {
   AUTHORITATIVE_ANSWER,
@@ -17,7 +16,7 @@ import {
 import type { Forwarder, Transport } from './forwarder.ts';
 import { answerFromZone, type ZoneAnswer, type ZoneOptions, type Question as ZoneQuestion } from './zone.ts';
 
-/** What we take over UDP (the DNS flag day's 1232: fits into one packet everywhere). */
+/** The maximum UDP payload size. DNS Flag Day recommends 1232 bytes, which avoids fragmentation. */
 const udpPayloadSize = 1232;
 const smallestUdp = 512;
 const headerLength = 12;
@@ -28,7 +27,7 @@ export interface Answering {
   forwarder: Forwarder;
 }
 
-/** Undefined: say nothing. */
+/** Returns the response to a DNS message, or undefined if no response should be sent. */
 export async function answerMessage(
   { zone, forwarder }: Answering,
   message: Buffer,
@@ -36,7 +35,7 @@ export async function answerMessage(
 ): Promise<Buffer | undefined> {
   if (message.length < headerLength) return undefined;
   const flags = message.readUInt16BE(2);
-  // An answer to an answer would go on for ever.
+  // Ignore responses. Replying to one could start an endless loop between two servers.
   if ((flags & 0x8000) !== 0) return undefined;
   if (((flags >> 11) & 0xf) !== 0) return refusal(message, codes.NOTIMP);
   const query = readQuery(message);
@@ -57,7 +56,7 @@ function readQuery(message: Buffer): DecodedPacket | undefined {
   }
 }
 
-/** The header of the query, as an answer without anything. */
+/** Builds a header-only response to the query with the given error code. */
 function refusal(query: Buffer, code: number): Buffer {
   const answer = Buffer.alloc(headerLength);
   query.copy(answer, 0, 0, 3);
@@ -66,12 +65,13 @@ function refusal(query: Buffer, code: number): Buffer {
   return answer;
 }
 
-/** Longer chains of aliases are circles. */
+/** A longer CNAME chain is treated as a loop. */
 const maxAliases = 8;
 
 /**
- * Stub resolvers follow no aliases: what the other name leads to comes along, and how the last one of a chain is, the whole
- * answer is (RFC 6604). An answer that is not all there is none: "no address" would be believed.
+ * Follows CNAMEs and appends the targets' records, because stub resolvers do not follow them. The response
+ * code is that of the last name in the chain (RFC 6604). If the chain cannot be resolved fully, returns
+ * SERVFAIL, because the client would take a partial answer to mean "no address".
  */
 async function withAliases(
   answer: ZoneAnswer,
@@ -92,7 +92,7 @@ async function withAliases(
   return answer;
 }
 
-/** A long answer is cut off over UDP, and to be had over TCP. */
+/** Queries the upstream resolver over UDP, and retries over TCP if the response is truncated. */
 async function askWhole(forwarder: Forwarder, { type, name }: ZoneQuestion): Promise<ZoneAnswer> {
   const query = encode({
     type: 'query',
@@ -115,7 +115,10 @@ const codeNames: ReadonlyMap<number, ZoneAnswer['code']> = new Map([
   [codes.NXDOMAIN, 'NXDOMAIN'],
 ]);
 
-/** Over UDP as much as the asker takes; the rest is to be had over TCP, which the answer says. */
+/**
+ * Encodes the response. If it exceeds the client's UDP size limit, sets the truncated flag so that the client
+ * retries over TCP.
+ */
 function encodeAnswer(query: DecodedPacket, answer: ZoneAnswer, transport: Transport): Buffer {
   const asked = query.additionals?.find((record) => record.type === 'OPT');
   const limit =
