@@ -1,22 +1,25 @@
-/** Rows of the command table: the cluster's data as a file, and who gets in. */
+/** Command table rows for backups, encryption keys, certificates and login. */
 import type { CommandRow } from './command.ts';
 import { directoryFlags } from './local-cluster-rows.ts';
 
 const providerFlags = [
-  { flags: '--issuer-url <url>', description: 'the OpenID Connect provider' },
-  { flags: '--client-id <id>', description: 'as what the provider knows this program' },
-  { flags: '--ca-data <base64>', description: 'authority of the provider, if it is no public one' },
+  { flags: '--issuer-url <url>', description: 'URL of the OpenID Connect provider' },
+  { flags: '--client-id <id>', description: 'client ID registered with the provider' },
+  {
+    flags: '--ca-data <base64>',
+    description: 'base64-encoded CA certificate of the provider, if it uses a private CA',
+  },
 ];
 
 const rotationFlags = [
   {
     flags: '--timeout <duration>',
-    description: 'how long to wait for the machines in each step',
+    description: 'maximum time to wait for the machines in each step',
     default: '5m',
   },
   {
     flags: '--skip <machine>',
-    description: 'do not wait for the machine of this name or address; may be repeated',
+    description: 'do not wait for the machine with this name or address; may be repeated',
     repeatable: true,
   },
 ];
@@ -25,11 +28,12 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'backup',
     arguments: '<file>',
-    summary: 'write all that the cluster knows to one file, while it runs',
+    summary: "back up a running cluster's state to a file",
     flags: [
       {
         flags: '--keep <count>',
-        description: 'the argument is a directory: write a file named after the time, and keep so many',
+        description:
+          'treat the argument as a directory: write a timestamped backup there and keep only the newest <count>',
       },
     ],
     examples: '  gantry backup today.backup\n  gantry backup --keep 7 /var/backups/gantry      # from cron',
@@ -38,54 +42,61 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'restore',
     arguments: '<file>',
-    summary: 'show what going back to a backup would change, and with --yes do it',
+    summary: 'preview restoring the cluster from a backup, or restore it with --yes',
     flags: [
-      { flags: '--yes', description: 'put the backup back' },
-      { flags: '--without-secrets', description: 'leave Secrets as they are if their key is lost' },
+      { flags: '--yes', description: 'perform the restore instead of previewing it' },
+      {
+        flags: '--without-secrets',
+        description: 'skip Secrets, for example if their encryption key is lost',
+      },
     ],
     examples: '  gantry restore today.backup\n  gantry restore today.backup --yes',
     load: async () => (await import('./commands/backup.ts')).restore,
   },
   {
     name: 'key list',
-    summary: 'list the keys that Secrets are encrypted with, and how much each is needed for',
+    summary: 'list the Secret encryption keys and their usage',
     load: async () => (await import('./commands/secret-keys.ts')).listKeys,
   },
   {
     name: 'key rotate',
-    summary: 'encrypt Secrets with a new key, and those that there are in the background',
+    summary: 'create a new encryption key and re-encrypt existing Secrets in the background',
     load: async () => (await import('./commands/secret-keys.ts')).rotateKeys,
   },
   {
     name: 'key save',
     arguments: '<file>',
-    summary: 'write the keys to a new file, to be kept apart from backups',
+    summary: 'export the encryption keys to a new file; store it separately from backups',
     load: async () => (await import('./commands/secret-keys.ts')).saveKeys,
   },
   {
     name: 'key add',
     arguments: '<file>',
-    summary: 'take over saved keys: those of a backup, or lost ones',
+    summary: 'import saved encryption keys, to restore a backup or recover lost keys',
     load: async () => (await import('./commands/secret-keys.ts')).addKeys,
   },
   {
     name: 'certificate root',
     summary:
-      "print the certificate of the cluster's own authority for ways in, for browsers and other clients to trust",
+      "print the root certificate of the cluster's ingress CA, for browsers and other clients to trust",
     examples: '  gantry certificate root > root.crt\n  curl --cacert root.crt https://shop.example/',
     load: async () => (await import('./commands/certificate.ts')).root,
   },
   {
     name: 'certificate revoke',
     arguments: '[file...]',
-    summary: 'revoke the client certificate in a kubeconfig or certificate file, or all those of a user',
+    summary:
+      "revoke the client certificate in a kubeconfig or certificate file, or all of a user's certificates",
     flags: [
       {
         flags: '--user <name>',
-        description: 'revoke all certificates of this user that were issued until now; may be repeated',
+        description: 'revoke all certificates issued to this user so far; may be repeated',
         repeatable: true,
       },
-      { flags: '--force', description: 'also the certificate that this command or a component uses' },
+      {
+        flags: '--force',
+        description: 'revoke a certificate even if this command or a cluster component uses it',
+      },
     ],
     examples: '  gantry certificate revoke anna.kubeconfig\n  gantry certificate revoke --user anna',
     load: async () => (await import('./commands/revoke.ts')).revoke,
@@ -105,8 +116,8 @@ export const administrationRows: readonly CommandRow[] = [
     name: 'certificate rotate-ca',
     summary: 'replace the cluster CA and the certificates of all machines while tasks keep running',
     flags: [
-      { flags: '--finish', description: 'the last step: stop trusting the previous CA' },
-      { flags: '--restart', description: 'begin again with another new CA instead of continuing' },
+      { flags: '--finish', description: 'complete the rotation: stop trusting the previous CA' },
+      { flags: '--restart', description: 'start over with a new CA instead of resuming the rotation' },
       ...rotationFlags,
     ],
     examples: '  gantry certificate rotate-ca\n  gantry certificate rotate-ca --finish',
@@ -129,14 +140,14 @@ export const administrationRows: readonly CommandRow[] = [
     name: 'kubeconfig',
     arguments: '[user]',
     summary:
-      'print a kubeconfig for a person, with a certificate of their own; without a name, for gantry login',
+      'print a kubeconfig with a client certificate for a user; without a user, print one for gantry login',
     flags: [
       {
         flags: '--group <name>',
-        description: 'a group the person is in, for role bindings; may be repeated',
+        description: 'group that the user belongs to, for role bindings; may be repeated',
         repeatable: true,
       },
-      { flags: '--expires <duration>', description: 'how long it is good for', default: '30d' },
+      { flags: '--expires <duration>', description: 'how long the certificate is valid', default: '30d' },
     ],
     examples: `  gantry kubeconfig anna --group team-a > anna.kubeconfig
   kubectl create rolebinding team-a --clusterrole=edit --group=team-a -n team-a
@@ -147,7 +158,10 @@ export const administrationRows: readonly CommandRow[] = [
     name: 'login',
     summary: "log in with the cluster's OpenID Connect provider, for gantry, kubectl and all other clients",
     flags: [
-      { flags: '--device', description: 'by a code that is entered on another device: here is no browser' },
+      {
+        flags: '--device',
+        description: 'log in by entering a code on another device, for machines without a browser',
+      },
       ...providerFlags,
     ],
     examples: '  gantry login\n  gantry login --device',
@@ -155,7 +169,7 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'credential',
-    summary: 'print the token of the last login, renewed if need be; kubeconfigs run it',
+    summary: 'print the token of the last login, refreshing it if needed (kubeconfig exec plugin)',
     flags: providerFlags,
     load: async () => (await import('./login/login.ts')).credential,
   },

@@ -1,29 +1,29 @@
-/** Flags that several commands take. */
+/** Flags shared by several commands. */
 
-/** `flags` as commander reads them; a default makes the option always present. */
+/** A command-line flag. `flags` uses commander's syntax. An option with a default is always set. */
 export interface CommandFlag {
   flags: string;
   description: string;
   default?: string | boolean;
-  /** All values it may have. */
+  /** The allowed values. */
   choices?: readonly string[];
-  /** May be given several times: the option is then a string[]. */
+  /** Whether the flag may be repeated. If so, the option's value is a string[]. */
   repeatable?: boolean;
 }
 
 export const selector: CommandFlag = {
   flags: '-l, --selector <labels>',
-  description: 'only objects with these labels, such as app=web,tier!=db',
+  description: 'label selector to filter on, such as app=web,tier!=db',
 };
 export const fieldSelector: CommandFlag = {
   flags: '--field-selector <fields>',
-  description: 'only objects with these fields, such as spec.nodeName=n1',
+  description: 'field selector to filter on, such as spec.nodeName=n1',
 };
 export const allNamespaces: CommandFlag = {
   flags: '-A, --all-namespaces',
-  description: 'use all namespaces',
+  description: 'include objects in all namespaces',
 };
-export const all: CommandFlag = { flags: '--all', description: 'use all objects of the type' };
+export const all: CommandFlag = { flags: '--all', description: 'select all objects of the given type' };
 export const filename: CommandFlag = {
   flags: '-f, --filename <file>',
   description: 'file or directory to read, or - for standard input; may be repeated',
@@ -31,19 +31,19 @@ export const filename: CommandFlag = {
 };
 export const recursive: CommandFlag = {
   flags: '-R, --recursive',
-  description: 'read subdirectories as well',
+  description: 'read directories given with -f recursively',
 };
 export const dryRun: CommandFlag = {
   flags: '--dry-run [mode]',
-  description: "change nothing: 'client' sends nothing, 'server' lets the server validate",
+  description: "make no changes: 'client' sends no request, 'server' has the server validate it",
 };
 export const validate: CommandFlag = {
   flags: '--validate [mode]',
-  description: 'what to do about unknown fields: strict (refuse), warn or ignore',
+  description: 'how to handle unknown fields: strict (reject), warn or ignore',
 };
 export const output: CommandFlag = {
   flags: '-o, --output <form>',
-  description: 'yaml, json, name, jsonpath=… or custom-columns=…',
+  description: 'output format: yaml, json, name, jsonpath=… or custom-columns=…',
 };
 export const ignoreNotFound: CommandFlag = {
   flags: '--ignore-not-found',
@@ -51,5 +51,6 @@ export const ignoreNotFound: CommandFlag = {
 };
 export const profile: CommandFlag = {
   flags: '--profile <name|file>',
-  description: "another profile than the scheduler's own, such as 'spread' or ours.yaml",
+  description:
+    "scheduling profile to use instead of the scheduler's current one, such as 'spread' or ours.yaml",
 };

@@ -1,4 +1,7 @@
-/** All commands: name, arguments, flags, and the module that does the work. */
+/**
+ * The table of all commands: each row has a name, arguments, flags and the module that implements the
+ * command.
+ */
 import { administrationRows } from './administration-rows.ts';
 import type { CommandRow } from './command.ts';
 import {
@@ -25,20 +28,23 @@ import { topRows } from './tasks/top-rows.ts';
 const readRows: readonly CommandRow[] = [
   {
     name: 'dashboard',
-    summary: 'show the cluster in a browser, until Ctrl-C',
-    flags: [{ flags: '--port <port>', description: 'port of this machine; 0: any free one', default: '0' }],
+    summary: 'serve the web dashboard until interrupted',
+    flags: [
+      { flags: '--port <port>', description: 'local port to listen on; 0 picks a free port', default: '0' },
+    ],
     load: async () => (await import('./commands/dashboard.ts')).dashboard,
   },
   {
     name: 'get',
     arguments: '[type-or-name...]',
-    summary: 'list objects, or show some of them by name',
+    summary: 'display one or many objects',
     flags: [
       {
         flags: '-o, --output <form>',
-        description: 'wide, yaml, json, name, jsonpath=TEMPLATE or custom-columns=HEADER:PATH,…',
+        description:
+          'output format: wide, yaml, json, name, jsonpath=TEMPLATE or custom-columns=HEADER:PATH,…',
       },
-      { flags: '-w, --watch', description: 'keep watching, and show every change' },
+      { flags: '-w, --watch', description: 'after listing the objects, watch for changes' },
       { flags: '--watch-only', description: 'watch without listing the current objects first' },
       {
         flags: '--output-watch-events',
@@ -50,7 +56,7 @@ const readRows: readonly CommandRow[] = [
       { flags: '--show-labels', description: 'add a column with all labels' },
       { flags: '-L, --label-columns <keys>', description: 'add a column for each of these labels' },
       { flags: '--sort-by <path>', description: 'sort by a field, such as .metadata.creationTimestamp' },
-      { flags: '--no-headers', description: 'print no header line' },
+      { flags: '--no-headers', description: 'do not print headers' },
       {
         flags: '--chunk-size <count>',
         description: 'objects to fetch per request; 0 fetches all at once',
@@ -58,7 +64,7 @@ const readRows: readonly CommandRow[] = [
       },
       {
         flags: '--at <moment>',
-        description: 'as it was then: 5m ago, yesterday, "monday 18:04", or at a past revision',
+        description: 'show the state at a past time (5m, yesterday, "monday 18:04") or revision',
       },
       { flags: '--show-managed-fields', description: 'include managedFields in yaml and json output' },
       ignoreNotFound,
@@ -73,32 +79,40 @@ const readRows: readonly CommandRow[] = [
     name: 'describe',
     arguments: '[type-or-name...]',
     summary: 'show the details of objects and their events',
-    flags: [selector, allNamespaces, { flags: '--no-show-events', description: 'leave out the events' }],
+    flags: [selector, allNamespaces, { flags: '--no-show-events', description: 'do not show events' }],
     load: async () => (await import('./commands/describe.ts')).describe,
   },
   {
     name: 'tree',
     arguments: '[type-or-name...]',
-    summary: 'show an object and everything it owns, with what is wrong where',
+    summary: 'show an object and its dependents as a tree, with any problems',
     examples: '  gantry tree job/web',
     load: async () => (await import('./commands/tree.ts')).tree,
   },
   {
     name: 'history',
     arguments: '[type-or-name...]',
-    summary: 'show what was changed of an object, when and by whom',
+    summary: 'show the change history of an object: what changed, when and by whom',
     examples: '  gantry history job/web',
     load: async () => (await import('./history/history.ts')).history,
   },
   {
     name: 'timeline',
     arguments: '[type-or-name...]',
-    summary: 'show what happened between two moments: who changed what, what was moved, failed or ended',
+    summary: 'show the changes, rescheduling, failures and terminations in a time range',
     flags: [
-      { flags: '--from <moment>', description: 'such as 30m, 02:00 or "yesterday 18:00"', default: '1h' },
-      { flags: '--to <moment>', description: 'until then (default: now)' },
-      { flags: '--warnings', description: 'only what went wrong' },
-      { flags: '--limit <count>', description: 'no more than the last so many lines', default: '500' },
+      {
+        flags: '--from <moment>',
+        description: 'start of the time range, such as 30m, 02:00 or "yesterday 18:00"',
+        default: '1h',
+      },
+      { flags: '--to <moment>', description: 'end of the time range (default: now)' },
+      { flags: '--warnings', description: 'show only warnings' },
+      {
+        flags: '--limit <count>',
+        description: 'maximum number of entries to show, keeping the most recent',
+        default: '500',
+      },
       allNamespaces,
     ],
     examples:
@@ -107,13 +121,17 @@ const readRows: readonly CommandRow[] = [
   },
   {
     name: 'usage',
-    summary: 'show what queues, jobs or namespaces reserved and used over time',
+    summary: 'show the resources that queues, jobs or namespaces reserved and used over time',
     flags: [
-      { flags: '--by <what>', description: 'queue, job, namespace or day', default: 'job' },
-      { flags: '--from <moment>', description: 'such as 7d, monday or 2026-12-01', default: '1d' },
-      { flags: '--to <moment>', description: 'until then (default: now)' },
-      { flags: '--month', description: 'since the first of this month' },
-      { flags: '-o, --output <format>', description: 'csv' },
+      { flags: '--by <what>', description: 'group by queue, job, namespace or day', default: 'job' },
+      {
+        flags: '--from <moment>',
+        description: 'start of the time range, such as 7d, monday or 2026-12-01',
+        default: '1d',
+      },
+      { flags: '--to <moment>', description: 'end of the time range (default: now)' },
+      { flags: '--month', description: 'start from the first day of this month' },
+      { flags: '-o, --output <format>', description: 'output format: csv' },
       allNamespaces,
     ],
     examples: '  gantry usage --by queue --month -A\n  gantry usage --by day --from 7d -o csv',
@@ -122,15 +140,15 @@ const readRows: readonly CommandRow[] = [
   {
     name: 'diff',
     arguments: '[type-or-name...]',
-    summary: 'show what applying manifests would change, or what has changed since a past moment',
+    summary: 'show what applying manifests would change, or what has changed since a past time',
     flags: [
       filename,
       recursive,
       {
         flags: '--from <moment>',
-        description: 'compare with then: 5m ago, yesterday, monday, or a past revision',
+        description: 'past time (5m, yesterday, monday) or revision to compare from',
       },
-      { flags: '--to <moment>', description: 'until then (default: now)' },
+      { flags: '--to <moment>', description: 'time or revision to compare to (default: now)' },
       allNamespaces,
     ],
     examples: '  gantry diff -f web.yaml\n  gantry diff --from monday\n  gantry diff jobs,services --from 5m',
@@ -140,15 +158,15 @@ const readRows: readonly CommandRow[] = [
   {
     name: 'wait',
     arguments: '[type-or-name...]',
-    summary: 'wait for a condition of objects',
+    summary: 'wait for a condition on one or many objects',
     flags: [
       {
         flags: '--for <what>',
         description:
-          "condition=NAME[=VALUE], jsonpath='{PATH}'=VALUE, create or delete; if repeated, the first to hold ends the wait",
+          "condition=NAME[=VALUE], jsonpath='{PATH}'=VALUE, create or delete; if repeated, wait until any one is met",
         repeatable: true,
       },
-      { flags: '--timeout <duration>', description: 'how long to wait', default: '30s' },
+      { flags: '--timeout <duration>', description: 'maximum time to wait', default: '30s' },
       selector,
       all,
     ],
@@ -163,19 +181,19 @@ const metadataFlags = [{ flags: '--overwrite', description: 'replace existing va
 const writeRows: readonly CommandRow[] = [
   {
     name: 'apply',
-    summary: 'create or update objects so that they match manifests',
+    summary: 'create or update objects from manifests',
     flags: [
       filename,
       recursive,
-      { flags: '--atomic', description: 'all objects or none, in one transaction of up to 100 writes' },
+      { flags: '--atomic', description: 'apply all objects or none, in one transaction of up to 100 writes' },
       {
         flags: '--server-side',
-        description: 'have the server merge them, and refuse what would change fields that others have set',
+        description: 'use server-side apply, which rejects changes to fields owned by other managers',
       },
-      { flags: '--force-conflicts', description: 'with --server-side, take such fields over' },
-      { flags: '--field-manager <name>', description: 'who sets the fields, to the server' },
-      { flags: '--wait', description: 'follow the jobs until they are up to date, or over' },
-      { flags: '--timeout <duration>', description: 'how long to wait (default: for ever)' },
+      { flags: '--force-conflicts', description: 'with --server-side, take ownership of conflicting fields' },
+      { flags: '--field-manager <name>', description: 'name of the manager used to track field ownership' },
+      { flags: '--wait', description: 'wait until the jobs have rolled out or finished' },
+      { flags: '--timeout <duration>', description: 'maximum time to wait (default: no limit)' },
       dryRun,
       validate,
       output,
@@ -192,7 +210,7 @@ const writeRows: readonly CommandRow[] = [
   {
     name: 'delete',
     arguments: '[type-or-name...]',
-    summary: 'delete objects, and wait until they and their tasks are gone',
+    summary: 'delete objects and wait until they and their tasks are removed',
     flags: [
       filename,
       recursive,
@@ -200,23 +218,29 @@ const writeRows: readonly CommandRow[] = [
       fieldSelector,
       all,
       allNamespaces,
-      { flags: '--no-wait', description: 'return at once, without waiting until the objects are gone' },
-      { flags: '--timeout <duration>', description: 'how long to wait' },
-      { flags: '--grace-period <seconds>', description: 'time a task has to stop before it is killed' },
-      { flags: '--now', description: 'the same as --grace-period 1' },
+      {
+        flags: '--no-wait',
+        description: 'return immediately, without waiting for the objects to be removed',
+      },
+      { flags: '--timeout <duration>', description: 'maximum time to wait' },
+      {
+        flags: '--grace-period <seconds>',
+        description: 'seconds that a task has to terminate gracefully before it is killed',
+      },
+      { flags: '--now', description: 'same as --grace-period 1' },
       {
         flags: '--force',
-        description: 'kill tasks after a second; their nodes still say when they have ended',
+        description: 'kill tasks after one second; their nodes must still confirm that they terminated',
       },
       {
         flags: '--cascade <how>',
         description:
-          'what happens to dependent objects (default: background; foreground for jobs that are waited for)',
+          'deletion policy for dependent objects (default: background, or foreground when waiting for a job)',
         choices: ['background', 'foreground', 'orphan'],
       },
       ignoreNotFound,
       dryRun,
-      { flags: '-o, --output <form>', description: 'name' },
+      { flags: '-o, --output <form>', description: 'output format: name' },
     ],
     examples: '  gantry delete job web\n  gantry delete -f web.yaml\n  gantry delete jobs -l app=web',
     load: async () => (await import('./commands/delete.ts')).deleteObjects,
@@ -224,10 +248,10 @@ const writeRows: readonly CommandRow[] = [
   {
     name: 'undo',
     arguments: '[type-or-name...]',
-    summary: 'take back the last change of objects, or their deletion',
+    summary: 'revert the last change to objects, or restore deleted objects',
     flags: [
-      { flags: '--to <version>', description: 'make them as they were then, such as v3; see gantry history' },
-      { flags: '--to-revision <revision>', description: 'the same' },
+      { flags: '--to <version>', description: 'version to revert to, such as v3; see gantry history' },
+      { flags: '--to-revision <revision>', description: 'same as --to' },
     ],
     examples: '  gantry undo job/web\n  gantry undo job/web --to v3',
     load: async () => (await import('./history/history.ts')).undo,
@@ -236,17 +260,17 @@ const writeRows: readonly CommandRow[] = [
   {
     name: 'patch',
     arguments: '[type-or-name...]',
-    summary: 'change fields of objects',
+    summary: 'update fields of objects with a patch',
     flags: [
       { flags: '-p, --patch <text>', description: 'the patch, as JSON or YAML' },
-      { flags: '--patch-file <file>', description: 'file with the patch' },
+      { flags: '--patch-file <file>', description: 'file that contains the patch' },
       {
         flags: '--type <type>',
         description:
-          'merge (replaces lists), strategic or json (default: merge, but objects in lists by name)',
+          'patch type: merge (replaces lists), strategic or json (default: merge, but list items are merged by name)',
         choices: ['merge', 'strategic', 'json'],
       },
-      { flags: '--subresource <name>', description: 'status or scale' },
+      { flags: '--subresource <name>', description: 'subresource to patch: status or scale' },
       dryRun,
       output,
     ],
@@ -273,7 +297,7 @@ const serverRows: readonly CommandRow[] = [
     name: 'explain',
     arguments: '<type-and-field>',
     summary: 'show the documentation of a resource type or one of its fields',
-    flags: [{ flags: '--recursive', description: 'list all fields below, without descriptions' }],
+    flags: [{ flags: '--recursive', description: 'list all nested fields, without descriptions' }],
     examples: '  gantry explain job.spec.update\n  gantry explain job --recursive',
     load: async () => (await import('./commands/explain.ts')).explain,
   },
@@ -281,13 +305,13 @@ const serverRows: readonly CommandRow[] = [
     name: 'api-resources',
     summary: 'list the resource types of the server',
     flags: [
-      { flags: '-o, --output <form>', description: 'wide or name' },
-      { flags: '--api-group <group>', description: 'only types of this API group' },
+      { flags: '-o, --output <form>', description: 'output format: wide or name' },
+      { flags: '--api-group <group>', description: 'list only resource types in this API group' },
       {
         flags: '--namespaced [bool]',
-        description: 'only types that are namespaced (true) or cluster-wide (false)',
+        description: 'list only namespaced (true) or cluster-scoped (false) resource types',
       },
-      { flags: '--no-headers', description: 'print no header line' },
+      { flags: '--no-headers', description: 'do not print headers' },
     ],
     load: async () => (await import('./commands/api-resources.ts')).apiResources,
   },
@@ -316,35 +340,40 @@ const serverRows: readonly CommandRow[] = [
 
 const mesosRow: CommandRow = {
   name: 'mesos',
-  summary: 'serve schedulers that were written for Mesos, until Ctrl-C',
+  summary: 'serve the Mesos API for Mesos frameworks until interrupted',
   flags: [
     {
       flags: '--listen <ip:port>',
-      description: 'where schedulers reach it; anywhere but on this machine, with the next three flags only',
+      description:
+        'address to listen on; a non-loopback address requires --tls-cert, --tls-key and --credentials',
       default: '127.0.0.1:5050',
     },
     { flags: '--tls-cert <file>', description: 'serve HTTPS with this certificate' },
-    { flags: '--tls-key <file>', description: 'the key of the certificate' },
+    { flags: '--tls-key <file>', description: 'private key for --tls-cert' },
     {
       flags: '--credentials <file>',
-      description: "principals and secrets that schedulers log in with, in Mesos' format",
+      description: 'file with the principals and secrets that frameworks authenticate with, in Mesos format',
     },
     {
       flags: '--trust-loopback',
-      description: 'without credentials, also serve tasks and other users on this machine',
+      description: 'without --credentials, also accept requests from tasks and other users on this machine',
     },
-    { flags: '--acls <file>', description: "which principals may use which roles, in Mesos' format" },
+    {
+      flags: '--acls <file>',
+      description: 'file with ACLs that specify which principals may use which roles, in Mesos format',
+    },
     {
       flags: '--operators <principals>',
       description: 'principals that may see all frameworks and change agents (comma-separated)',
     },
     {
       flags: '--advertise <host>',
-      description: 'by which schedulers and other masters know it (default: the address it listens on)',
+      description: 'host name to advertise to frameworks and other masters (default: the listen address)',
     },
     {
       flags: '--region <name>',
-      description: 'where it is: nodes elsewhere are offered only to frameworks that are REGION_AWARE',
+      description:
+        'region of this master; nodes in other regions are offered only to REGION_AWARE frameworks',
     },
   ],
   examples:
@@ -356,7 +385,7 @@ const programRows: readonly CommandRow[] = [
   {
     name: 'completion',
     arguments: '<shell>',
-    summary: 'print a script that completes gantry commands in bash, zsh or fish',
+    summary: 'print the shell completion script for bash, zsh or fish',
     examples: `  source <(gantry completion bash)        in ~/.bashrc; likewise for zsh
   gantry completion fish | source         in ~/.config/fish/config.fish`,
     load: async () => (await import('./commands/completion.ts')).completion,
@@ -365,18 +394,18 @@ const programRows: readonly CommandRow[] = [
     name: 'version',
     summary: 'print the versions of the client and the server',
     flags: [
-      { flags: '--client', description: 'print only the version of the client' },
-      { flags: '-o, --output <form>', description: 'json or yaml' },
+      { flags: '--client', description: 'print only the client version' },
+      { flags: '-o, --output <form>', description: 'output format: json or yaml' },
     ],
     load: async () => (await import('./commands/version.ts')).version,
   },
 ];
 
-/** By the sections of `gantry --help`. */
+/** The commands, grouped by their section in `gantry --help`. */
 const sections: Record<string, readonly CommandRow[]> = {
   'Local cluster': localClusterRows,
-  'Cluster on several machines': machineRows,
-  'Look at objects': readRows,
+  'Multi-machine cluster': machineRows,
+  'Inspect objects': readRows,
   'Change objects': writeRows,
   'Work with running tasks': taskRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],

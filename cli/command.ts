@@ -1,6 +1,6 @@
 /**
- * What a command is: a row of the command table (name, arguments, flags) and a function in a module that
- * is loaded only when the command runs.
+ * Types that define a command: a row in the command table (name, arguments, flags) and a function whose
+ * module is loaded only when the command runs.
  */
 
 import type { Clock } from '../lib/clock.ts';
@@ -9,7 +9,7 @@ import type { Terminal } from '../lib/terminal/terminal.ts';
 import type { CommandFlag } from './command-flags.ts';
 import type { GlobalOptions, Session } from './session.ts';
 
-/** What a command sees of the world. */
+/** The I/O, environment and cluster connection that a command runs with. */
 export interface CommandContext {
   io: Output;
   clock: Clock;
@@ -17,13 +17,16 @@ export interface CommandContext {
   /** Aborts on Ctrl-C. */
   signal: AbortSignal;
   stdin(): Promise<Buffer>;
-  /** The standard streams as bytes. */
+  /** The standard streams as raw byte streams. */
   terminal: Terminal;
-  /** Connects to the cluster of the current context, once. */
+  /** Connects to the cluster of the current context. Later calls reuse the session. */
   session(): Promise<Session>;
-  /** Files of the kubeconfig: `--kubeconfig`, $KUBECONFIG or ~/.kube/config; the first one is written to. */
+  /**
+   * The kubeconfig files, from `--kubeconfig`, $KUBECONFIG or ~/.kube/config. Changes are written to the
+   * first file.
+   */
   kubeconfigFiles: readonly string[];
-  /** Gives the command so long to end after Ctrl-C; it has half a second otherwise. */
+  /** Sets how long the command may take to exit after Ctrl-C. Defaults to half a second. */
   endsWithin(ms: number): void;
 }
 
@@ -35,18 +38,18 @@ export type CommandFunction<Options = never> = (
 ) => Promise<number>;
 
 export interface CommandRow {
-  /** One word, or two for a command of a group (`image load`). */
+  /** The command name: one word, or two for a subcommand (`image load`). */
   name: string;
-  /** As commander reads them: `<file>`, `[name...]`. */
+  /** The positional arguments in commander's syntax: `<file>`, `[name...]`. */
   arguments?: string;
   summary: string;
   /** Shown after the flags in `--help`. */
   examples?: string;
   flags?: readonly CommandFlag[];
   aliases?: readonly string[];
-  /** What the name of its group alone does. */
+  /** Whether this subcommand runs when its group is invoked without a subcommand. */
   isDefault?: true;
-  /** The section of `gantry --help` it is listed in. */
+  /** The section of `gantry --help` that lists the command. */
   section?: string;
   load: () => Promise<CommandFunction>;
 }

@@ -1,4 +1,7 @@
-/** `gantry api-resources` and `api-versions`: what the server serves. */
+/**
+ * `gantry api-resources` and `api-versions`: list the resource types and API versions that the server
+ * supports.
+ */
 
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -25,7 +28,7 @@ export const apiResources: CommandFunction<ApiResourcesOptions> = async ({ io, s
     return 0;
   }
   if (options.output !== undefined && options.output !== 'wide')
-    throw new UsageError('-o: want wide or name');
+    throw new UsageError('-o: expected wide or name');
   const wide = options.output === 'wide';
   const head = [
     'NAME',

@@ -1,4 +1,4 @@
-/** `gantry apply`: makes the cluster's objects as the manifests say, by creating or by a three-way merge. */
+/** `gantry apply`: creates objects from manifests, or updates existing objects with a three-way merge. */
 
 import { Job } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -64,7 +64,7 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
 
 function settingsOf(options: ApplyOptions): ApplySettings {
   const { serverSide, forceConflicts = false, fieldManager } = options;
-  if (forceConflicts && !serverSide) throw new UsageError('--force-conflicts needs --server-side');
+  if (forceConflicts && !serverSide) throw new UsageError('--force-conflicts requires --server-side');
   return {
     parameters: writeParameters(options, fieldManager ?? applyManager),
     pretend: parseDryRun(options.dryRun) === 'client',
@@ -74,7 +74,7 @@ function settingsOf(options: ApplyOptions): ApplySettings {
   };
 }
 
-/** Until they are up to date, or over. */
+/** Follows the applied Jobs until they have rolled out or finished. */
 async function followJobs(
   context: CommandContext,
   client: Client,

@@ -1,6 +1,6 @@
 /**
- * `gantry backup` writes all that the cluster's store holds to one file, `gantry restore` puts such a file back. Both ask
- * the API server, which does it while the cluster runs.
+ * `gantry backup` writes the contents of the cluster's store to a file, and `gantry restore` restores from
+ * that file. Both go through the API server and work while the cluster is running.
  */
 import { createWriteStream } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -19,11 +19,14 @@ export interface BackupOptions {
   keep?: string;
 }
 
-/** Names in the order of their times; no other file of the directory is ever removed. */
+/**
+ * Matches the names of backups written with --keep, which sort chronologically. Other files in the directory
+ * are never deleted.
+ */
 const scheduledName = /^gantry-\d{8}T\d{6}Z\.backup$/;
-/** A large cluster takes its time. */
+/** The restore timeout. It is long because restoring a large cluster is slow. */
 const restoreDeadlineMs = 600_000;
-/** Nobody reads more. */
+/** The maximum number of changes that the restore preview lists. */
 const maxRows = 200;
 
 export const backup: CommandFunction<BackupOptions> = async (context, [target = ''], { keep }) => {
@@ -33,7 +36,7 @@ export const backup: CommandFunction<BackupOptions> = async (context, [target = 
   }
   const count = Number(keep);
   if (!Number.isSafeInteger(count) || count < 1)
-    throw new UsageError(`--keep: want a whole number from 1 on, not ${JSON.stringify(keep)}`);
+    throw new UsageError(`--keep: expected a positive integer, got ${JSON.stringify(keep)}`);
   await mkdir(target, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
     throw new UsageError(`with --keep, ${JSON.stringify(target)} must be a directory: ${messageOf(error)}`);
   });
@@ -44,7 +47,7 @@ export const backup: CommandFunction<BackupOptions> = async (context, [target = 
   return 0;
 };
 
-/** Whole or not at all, and for its owner alone. */
+/** Writes the backup atomically, to a file that only its owner can read. */
 async function save({ io, session, signal }: CommandContext, file: string): Promise<void> {
   const { client } = await session();
   const draft = `${file}.${process.pid}.tmp`;
@@ -57,7 +60,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
     const keys = new Set(entries.flatMap(({ value }) => sealingKeyOf(value) ?? []));
     if (keys.size > 0)
       io.out(
-        `its Secrets open with the key ${[...keys].join(', ')} alone, which is not in it: 'gantry key save'\n`,
+        `Secrets in this backup are encrypted with key ${[...keys].join(', ')}, which is not included; export it with 'gantry key save'\n`,
       );
   } catch (error) {
     await rm(draft, { force: true });
@@ -67,7 +70,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
 
 function explained(error: unknown, directory: string): unknown {
   const { code } = error as NodeJS.ErrnoException;
-  return code === 'ENOENT' ? new UsageError(`there is no directory ${JSON.stringify(directory)}`) : error;
+  return code === 'ENOENT' ? new UsageError(`directory ${JSON.stringify(directory)} does not exist`) : error;
 }
 
 export interface RestoreOptions {
@@ -95,7 +98,7 @@ export const restore: CommandFunction<RestoreOptions> = async (
   const { io, clock } = context;
   const { client } = await context.session();
   const body = await readFile(file).catch((error: unknown) => {
-    throw new UsageError(`the file cannot be read: ${messageOf(error)}`);
+    throw new UsageError(`cannot read the backup file: ${messageOf(error)}`);
   });
   await readBackup(body);
   const call = { method: 'POST', body, contentType: 'application/gzip', deadlineMs: restoreDeadlineMs };
@@ -103,16 +106,16 @@ export const restore: CommandFunction<RestoreOptions> = async (
   const plan = (await client.raw(`${path}&dryRun=All`, call)) as Report;
   const since = age(plan.time, clock.now());
   if (plan.changes.length === 0) {
-    io.out(`The cluster is as it was ${since} ago, when the backup was made.\n`);
+    io.out(`Nothing to restore: the cluster matches the backup taken ${since} ago.\n`);
     return 0;
   }
-  io.out(`The backup was made ${since} ago. To go back to it:\n\n${rowsOf(plan.changes)}\n`);
+  io.out(`The backup was taken ${since} ago. Restoring it makes these changes:\n\n${rowsOf(plan.changes)}\n`);
   if (!yes) {
-    io.out("Nothing was changed. 'gantry restore --yes' does it.\n");
+    io.out("Nothing was changed. Run 'gantry restore --yes' to restore the backup.\n");
     return 0;
   }
   await client.raw(path, call);
-  io.out('The backup was put back.\n');
+  io.out('The backup was restored.\n');
   return 0;
 };
 

@@ -16,13 +16,13 @@ export const root: CommandFunction<object> = async (context) => {
   if (!certificate)
     throw new ApiError(
       'NotFound',
-      'the cluster has no authority of its own yet: it comes with the first certificate it signs',
+      'the cluster has no ingress CA yet; it is created when the first certificate is issued',
     );
   context.io.out(certificate);
   return 0;
 };
 
-/** `gantry certificate root` does not need this large module. */
+/** Loaded lazily, because `gantry certificate root` does not need this large module. */
 const loadCredentials = () => import('../../cluster/credentials/commands.ts');
 
 export const renewAdmin: CommandFunction<DirectoryFlags> = async (context, _args, flags) =>
@@ -40,7 +40,7 @@ export const rotateCa: CommandFunction<RotationFlags & { finish?: boolean; resta
   _args,
   flags,
 ) => {
-  if (flags.finish && flags.restart) throw new UsageError('--finish and --restart exclude each other');
+  if (flags.finish && flags.restart) throw new UsageError('--finish and --restart are mutually exclusive');
   const [cluster, rotation] = [await loadCredentials(), await rotationOf(context, flags)];
   const { clientCertificate } = await context.session();
   const running = flags.finish

@@ -1,9 +1,13 @@
-/** `gantry completion SHELL`: the script that makes a shell ask `gantry __complete` at every Tab. */
+/**
+ * `gantry completion SHELL`: prints a script that makes the shell call `gantry __complete` on each Tab press.
+ */
 
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
 
-/** Each calls the program as it was typed, so `./gantry` completes as well as an installed one. */
+/**
+ * Each script invokes the program by the name that the user typed, so completion also works for `./gantry`.
+ */
 const scripts: Record<string, string> = {
   bash: `_gantry() {
   local IFS=$'\\n'
@@ -35,7 +39,7 @@ complete -c gantry -f -a '(__gantry_complete)'
 
 export const completion: CommandFunction<object> = async ({ io }, [shell = '']) => {
   const script = scripts[shell];
-  if (script === undefined) throw new UsageError(`no completion for '${shell}': want bash, zsh or fish`);
+  if (script === undefined) throw new UsageError(`unsupported shell '${shell}': expected bash, zsh or fish`);
   io.out(script);
   return 0;
 };

@@ -1,4 +1,4 @@
-/** `gantry config`: which kubeconfig contexts there are, and which one is used. */
+/** `gantry config`: lists kubeconfig contexts, and shows or switches the current context. */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig, unknownContext } from '../../client/access/kubeconfig.ts';
@@ -25,7 +25,10 @@ export const getContexts: CommandFunction<object> = async ({ io, kubeconfigFiles
   return 0;
 };
 
-/** Writes to the first file that exists, as kubectl does, and leaves everything else in it as it is. */
+/**
+ * Sets the current context in the first kubeconfig file that exists, as kubectl does. The rest of the file is
+ * preserved.
+ */
 export const useContext: CommandFunction<object> = async ({ io, kubeconfigFiles }, [wanted = '']) => {
   const kubeconfig = await readKubeconfig(kubeconfigFiles);
   if (!kubeconfig.contexts.some(({ name }) => name === wanted)) throw unknownContext(kubeconfig, wanted);
@@ -43,5 +46,5 @@ async function firstReadable(files: readonly string[]): Promise<{ file: string; 
     const text = await readFile(file, 'utf8').catch(() => undefined);
     if (text !== undefined) return { file, text };
   }
-  throw new ApiError('NotFound', `no kubeconfig in ${files.join(', ')}`);
+  throw new ApiError('NotFound', `no kubeconfig found in ${files.join(', ')}`);
 }

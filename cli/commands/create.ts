@@ -1,4 +1,6 @@
-/** `gantry create -f`: makes new objects; says so when they exist already. */
+/**
+ * `gantry create -f`: creates objects from manifests, and reports an error for objects that already exist.
+ */
 
 import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';

@@ -12,7 +12,7 @@ export interface DashboardFlags {
 
 export const dashboard: CommandFunction<DashboardFlags> = async (context, _args, { port }) => {
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535)
-    throw new UsageError('--port: want a number up to 65535');
+    throw new UsageError('--port: expected a number from 0 to 65535');
   const viewer = createViewer(await context.session(), context);
   const { dashboard: serve } = await import('../../dashboard/server/dashboard.ts');
   const files = join(packageRoot, 'dist/web');

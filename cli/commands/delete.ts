@@ -1,4 +1,6 @@
-/** `gantry delete`: by name, selector or manifest; by default waits until the objects are gone. */
+/**
+ * `gantry delete`: deletes objects by name, selector or manifest. By default it waits until they are removed.
+ */
 
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
@@ -57,7 +59,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   const left = new Set(gone.map(({ doomed: one }) => shownName(one.resource, one.key.name)));
   const waited = await withProgress(
     context,
-    () => `waiting for ${countedNames([...left])} to be gone`,
+    () => `waiting for ${countedNames([...left])} to be deleted`,
     () =>
       severalReported(
         context,
@@ -78,10 +80,10 @@ const policies = { background: 'Background', foreground: 'Foreground', orphan: '
 function deleteRequest(options: DeleteOptions): DeleteRequest {
   const { gracePeriod, force, now, cascade, dryRun, ignoreNotFound = false } = options;
   if (cascade !== undefined && !Object.hasOwn(policies, cascade))
-    throw new UsageError('--cascade: want background, foreground or orphan');
+    throw new UsageError('--cascade: expected background, foreground or orphan');
   const seconds = force ? '0' : now ? '1' : gracePeriod;
   if (seconds !== undefined && !/^-1$|^\d+$/.test(seconds))
-    throw new UsageError('--grace-period: want a number of seconds');
+    throw new UsageError('--grace-period: expected a number of seconds');
   return {
     ...(cascade === undefined ? {} : { propagationPolicy: policies[cascade as keyof typeof policies] }),
     ...(seconds === undefined || seconds === '-1' ? {} : { gracePeriodSeconds: Number(seconds) }),
@@ -97,7 +99,8 @@ async function fromManifests(
   options: DeleteOptions & GlobalOptions,
 ): Promise<Located[]> {
   const wanted = await wantedObjects(await readManifests(context, options), session, options);
-  // What stands first may be what the rest lives in: a namespace, a definition.
+  // Delete in reverse order, because later objects may depend on an earlier Namespace or
+  // CustomResourceDefinition.
   return wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse();
 }
 
@@ -115,11 +118,13 @@ interface Leaving {
   doomed: Located;
   uid: string;
   options: DeleteOptions;
-  /** Names; this one's is taken out. */
+  /** The names of the objects that still exist. This object's name is removed once it is deleted. */
   left: Set<string>;
 }
 
-/** An object of the same name with another uid is another object. */
+/**
+ * Waits until the object is deleted. An object with the same name but a different uid counts as a new object.
+ */
 async function waitUntilGone(
   { clock, signal }: CommandContext,
   { client }: Session,
@@ -129,7 +134,12 @@ async function waitUntilGone(
   const isGone = (object: KubeObject | undefined): boolean =>
     object === undefined || object.metadata.uid !== uid;
   const timeoutMs = parseTimeout(options.timeout);
-  await waitForObject(client, doomed, isGone, { clock, signal, timeoutMs, waitingFor: `${name} to be gone` });
+  await waitForObject(client, doomed, isGone, {
+    clock,
+    signal,
+    timeoutMs,
+    waitingFor: `${name} to be deleted`,
+  });
   left.delete(name);
   return () => {};
 }

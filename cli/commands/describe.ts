@@ -1,4 +1,4 @@
-/** `gantry describe`: everything a person wants to know of an object, its events at the end. */
+/** `gantry describe`: prints the details of objects, followed by their events. */
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   type CronJob,
@@ -77,7 +77,7 @@ function queriesOf({ resource, names }: Target, session: Session, options: Descr
   return names.length === 0 ? [query] : names.map((name) => ({ ...query, name }));
 }
 
-/** Reads what belongs to the object, and leaves the wording to its describer. */
+/** Fetches the object's related objects and events, and passes them to the describer for its kind. */
 async function describeObject(
   session: Session,
   object: AnyObject,
@@ -135,7 +135,10 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
   }
 }
 
-/** Events name their object by kind, name and uid; those of an earlier object of the same name do not count. */
+/**
+ * Returns the object's events, matched by kind, name and uid. Events of an earlier object with the same name
+ * are excluded.
+ */
 async function eventsOf({ client }: Session, { kind, metadata }: AnyObject): Promise<Event[]> {
   const { name, uid, namespace } = metadata;
   const terms = [`involvedObject.kind=${kind}`, `involvedObject.name=${name}`];

@@ -1,4 +1,4 @@
-/** `gantry diff`: what applying manifests would change, or what has changed since a moment of the past. */
+/** `gantry diff`: shows what applying manifests would change, or what has changed since a past time. */
 import { Namespace } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
@@ -29,16 +29,16 @@ export interface DiffOptions extends FileOptions {
 
 const longestValue = 2000;
 
-/** As kubectl's: 0 nothing differs, 1 something does, 2 it cannot be told. */
+/** Exits like `kubectl diff`: 0 if there are no differences, 1 if there are, and 2 on error. */
 export const diff: CommandFunction<DiffOptions> = async (context, args, options) => {
   const { filename, from, to } = options;
   if (filename !== undefined && (args.length > 0 || from !== undefined || to !== undefined))
     throw new UsageError(
-      'manifests (-f) are compared with what is there now: leave out names, --from and --to',
+      '-f compares manifests with the live objects and cannot be combined with names, --from or --to',
     );
   if (filename === undefined && from === undefined)
     throw new UsageError(
-      'say what to compare: manifests (-f FILE), or objects with the past (jobs --from 5m)',
+      'specify what to compare: manifests (-f FILE), or objects and a past time (jobs --from 5m)',
     );
   try {
     const session = await context.session();
@@ -53,7 +53,10 @@ export const diff: CommandFunction<DiffOptions> = async (context, args, options)
   }
 };
 
-/** By the server's own word, which is what would be stored. */
+/**
+ * Compares manifests with the live objects using a server-side dry run, which shows exactly what would be
+ * stored.
+ */
 async function diffManifests(
   context: CommandContext,
   session: Session,
@@ -65,7 +68,7 @@ async function diffManifests(
   let differs = false;
   for (const one of wanted) {
     const { resource, object } = one;
-    // The server cannot try what needs a kind or a namespace that only these manifests bring.
+    // The server cannot dry-run an object whose kind or namespace is only created by these same manifests.
     const pretend = resource.verbs.length === 0 || newNamespaces.has(object.metadata.namespace ?? '');
     const settings = { parameters, pretend };
     const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
@@ -108,14 +111,19 @@ async function diffPast(
   return differs;
 }
 
-/** Of all kinds, by what the journal has on them; without those that the cluster makes for itself. */
+/**
+ * Returns the objects of any kind that the journal records as changed in the time range, except objects
+ * created by system components.
+ */
 async function changedObjects(
   { clock, signal }: CommandContext,
   session: Session,
   { from, to, allNamespaces }: Pick<PastQuery, 'from' | 'to' | 'allNamespaces'>,
 ): Promise<{ resource: ApiResource; keys: Set<string> }[]> {
   if (/^\d+$/.test(from))
-    throw new UsageError('say which resources changed since that revision: a type (jobs), or TYPE/NAME');
+    throw new UsageError(
+      'when --from is a revision, specify the resources to compare: a type (jobs) or TYPE/NAME',
+    );
   const nowMs = clock.now();
   const query = {
     from: parseMoment(from, '--from', nowMs),
@@ -141,11 +149,14 @@ async function changedObjects(
 
 interface TwoMoments extends Target {
   allNamespaces: boolean;
-  /** Two revisions; undefined is now. */
+  /** The two revisions to compare. Undefined means the current state. */
   moments: (string | undefined)[];
 }
 
-/** What there was at either moment. Throws ApiError NotFound for a name that was there at neither. */
+/**
+ * Returns the objects that existed at either revision. Throws ApiError NotFound if a named object existed at
+ * neither.
+ */
 async function objectsAt(
   session: Session,
   { resource, names, allNamespaces, moments }: TwoMoments,
@@ -160,7 +171,7 @@ async function objectsAt(
   const all = [...new Map([...before!, ...after!])];
   const missing = names.find((name) => !all.some(([, { metadata }]) => metadata.name === name));
   if (missing !== undefined)
-    throw new ApiError('NotFound', `there was no ${shownName(resource, missing)} at either moment`);
+    throw new ApiError('NotFound', `${shownName(resource, missing)} did not exist at either time`);
   return all
     .filter(([, { metadata }]) => names.length === 0 || names.includes(metadata.name))
     .map(([key]) => ({ resource, before: before!.get(key), after: after!.get(key) }));
@@ -168,12 +179,12 @@ async function objectsAt(
 
 interface Compared {
   resource: ApiResource;
-  /** Undefined: there was none. */
+  /** Undefined if the object did not exist. */
   before: AnyObject | undefined;
   after: AnyObject | undefined;
 }
 
-/** Gives whether anything differs. */
+/** Prints the differences between two versions of an object, and returns whether there are any. */
 function tell({ io }: CommandContext, session: Session, { resource, before, after }: Compared): boolean {
   const { name, namespace = session.namespace } = (after ?? before)!.metadata;
   const where = namespace === session.namespace ? '' : ` in namespace ${namespace}`;
@@ -188,7 +199,7 @@ function tell({ io }: CommandContext, session: Session, { resource, before, afte
   return true;
 }
 
-/** Texts of several lines are compared line by line. */
+/** Formats a changed field. Multi-line strings are diffed line by line. */
 function changeLines(change: Change): string[] {
   const { path, before = '', after = '' } = change;
   const isText = typeof before === 'string' && typeof after === 'string' && /\n/.test(before + after);

@@ -17,12 +17,13 @@ export const explain: CommandFunction<ExplainOptions> = async (
   options,
 ) => {
   const [type = '', ...fields] = target.split('.');
-  if (type === '') throw new UsageError('say what to explain: job, or job.spec.update');
+  if (type === '') throw new UsageError('specify a type or field to explain, such as job or job.spec.update');
   const session = await connect();
   const resource = await session.discovery.one(type);
   const reader = await schemaReader(session.client, resource);
   const root = reader.kindSchema(resource);
-  if (root === undefined) throw new ApiError('NotFound', `the server documents no ${resource.kind}`);
+  if (root === undefined)
+    throw new ApiError('NotFound', `the server has no OpenAPI schema for ${resource.kind}`);
   let schema: OpenApiSchema = root;
   for (const [depth, field] of fields.entries()) {
     const next = reader.fields(schema).find(({ name }) => name === field);

@@ -17,7 +17,10 @@ interface WatchCall {
   options: GetOptions;
 }
 
-/** Resolves when `context.signal` aborts; rejects when the first list fails, or anything fails for good. */
+/**
+ * Prints changes until `context.signal` aborts. Rejects if the initial list fails or an error is not
+ * retryable.
+ */
 export async function watchObjects(
   context: CommandContext,
   session: Session,
@@ -29,7 +32,7 @@ export async function watchObjects(
   await forEachInOrder(changes.pipe(skip(call.options.watchOnly ? 1 : 0)), async (change) => {
     if (change.type === 'rows') await show(change.events);
     else if (change.error.reason !== 'Expired')
-      context.io.err(`Warning: ${change.error.message}; trying again\n`);
+      context.io.err(`Warning: ${change.error.message}; retrying\n`);
   });
   return exitCodes.ok;
 }

@@ -1,4 +1,4 @@
-/** `gantry get`: objects as a table or in another form, once or, with -w, as they change. */
+/** `gantry get`: prints objects as a table or in another format. With -w, it then watches for changes. */
 import { names } from '../../api/kinds/names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { TableWriter } from '../../lib/terminal/table.ts';
@@ -22,7 +22,7 @@ export const get: CommandFunction<GetOptions> = async (context, args, given) => 
   const targets = await parseTargets(args, session.discovery);
   checkSelectors(targets, options);
   if (options.watch || options.watchOnly) {
-    if (options.at !== undefined) throw new UsageError('the past does not change: --at goes without -w');
+    if (options.at !== undefined) throw new UsageError('--at cannot be combined with -w');
     const { watchObjects } = await import('./get-watch.ts');
     return watchObjects(context, session, { query: onlyQuery(targets, session, options), format, options });
   }
@@ -54,12 +54,14 @@ function checkSelectors(
 ): void {
   const named = targets.some(({ names }) => names.length > 0);
   if (named && (selector !== undefined || fieldSelector !== undefined))
-    throw new UsageError('a name and a selector cannot be given together');
+    throw new UsageError('a name cannot be combined with a selector');
   if (named && allNamespaces)
-    throw new UsageError('an object cannot be named across all namespaces: name its namespace (-n)');
+    throw new UsageError(
+      'an object cannot be retrieved by name across all namespaces; specify its namespace with -n',
+    );
 }
 
-/** One request per type, or per name. */
+/** Returns one query for the type, or one query for each name. */
 function queriesOf({ resource, names }: Target, session: Session, options: GetOptions): Query[] {
   const query: Query = {
     resource,
@@ -74,7 +76,7 @@ function queriesOf({ resource, names }: Target, session: Session, options: GetOp
 
 function onlyQuery(targets: readonly Target[], session: Session, options: GetOptions): Query {
   const queries = targets.flatMap((target) => queriesOf(target, session, options));
-  if (queries.length !== 1) throw new UsageError('only one type, or one object, can be watched at a time');
+  if (queries.length !== 1) throw new UsageError('only one resource type or object can be watched at a time');
   return queries[0]!;
 }
 
@@ -98,7 +100,7 @@ async function getTables(call: GetCall & { wide: boolean }): Promise<number> {
   return reported(failures, call);
 }
 
-/** Sorting needs all objects at once. */
+/** Disables pagination when sorting, which needs all objects at once. */
 function tableOptions(options: GetOptions): GetOptions {
   return options.sortBy === undefined ? options : { ...options, chunkSize: '0' };
 }
@@ -137,7 +139,7 @@ async function getObjects(call: GetCall & { format: OutputFormat }): Promise<num
   return reported(failures, call);
 }
 
-/** What came back, in order; what failed goes to `failures`. */
+/** Runs `act` on each item and returns the successful results in order. Errors are appended to `failures`. */
 async function settled<In, Out>(
   items: readonly In[],
   failures: unknown[],
@@ -167,11 +169,14 @@ async function sayNothingFound({ context, session, targets, options }: GetCall):
   context.io.err(`No resources found${where}.\n`);
   for (const { resource } of targets) {
     const meant = await namesakeWithObjects(resource, session, options);
-    if (meant) context.io.err(`There are ${meant} of Kubernetes: gantry get ${meant}\n`);
+    if (meant) context.io.err(`Kubernetes ${meant} exist; list them with: gantry get ${meant}\n`);
   }
 }
 
-/** Two groups have jobs and cron jobs; who means those of the other one is told how to name them. */
+/**
+ * Both gantry.dev and batch have jobs and cronjobs. Returns the qualified name of the batch resource if it
+ * has objects, so that the user can be pointed to it.
+ */
 async function namesakeWithObjects(
   { kind, group }: Target['resource'],
   { client, discovery, namespace }: Session,

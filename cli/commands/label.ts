@@ -30,7 +30,7 @@ async function changeMetadata(
 ): Promise<number> {
   const { words, changes } = splitChanges(args);
   if (Object.keys(changes).length === 0)
-    throw new UsageError(`say which ${options.map}: KEY=VALUE, or KEY- to remove`);
+    throw new UsageError(`specify the ${options.map} to change: KEY=VALUE to set, or KEY- to remove`);
   const session = await context.session();
   const targets = await parseTargets(words, session.discovery);
   const named = await selectedObjects(targets, session, options);
@@ -55,7 +55,7 @@ async function changeOne(
     const [word] = clash;
     throw new ApiError(
       'Conflict',
-      `${word} is ${JSON.stringify(there[word])} already: change it with --overwrite`,
+      `${word} already has the value ${JSON.stringify(there[word])}; use --overwrite to replace it`,
     );
   }
   const news = Object.entries(changes).some(([word, value]) => (there[word] ?? null) !== value);

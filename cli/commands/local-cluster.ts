@@ -13,12 +13,12 @@ export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _arg
   const { filename = [], name = defaultClusterName } = options;
   if (filename.includes('-'))
     throw new UsageError(
-      "up reads manifests from files; for standard input use 'gantry apply -f -' after it",
+      "'gantry up' cannot read manifests from standard input; run 'gantry apply -f -' after it",
     );
-  // A manifest that cannot be read is told before anything is started.
+  // Report unreadable manifests before starting anything.
   if (filename.length > 0) await readManifests(context, options);
   const again = clusterNameWords(name);
-  const hint = `'gantry up${again}' continues, 'gantry down${again}' removes what was started`;
+  const hint = `run 'gantry up${again}' to continue, or 'gantry down${again}' to remove what was started`;
   return untilInterrupted(upCluster(options, context), context, hint);
 };
 

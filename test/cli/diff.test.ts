@@ -122,7 +122,7 @@ test('diff says what it cannot compare', async () => {
   const { metadata } = await line.cluster.client.list(Job);
   const past = `--from ${metadata.resourceVersion}`;
   const refusals = {
-    [`job/typo ${past}`]: 'there was no job/typo at either moment',
+    [`job/typo ${past}`]: 'job/typo did not exist at either time',
     'jobs --to 5m': 'say what to compare',
     jobs: 'say what to compare',
     '-f web.yaml --to 5m': 'manifests (-f) are compared with what is there now',
