@@ -1,7 +1,6 @@
 /**
- * Gives other nodes what images are made of, by digest: `GET /blobs/<digest>`. Only what belongs to an image that
- * everybody on this node may use; what a tenant pulled with a login of his own is got from the registry, which
- * asks for it.
+ * Serves image blobs to other nodes at `GET /blobs/<digest>`. Only blobs of public images are served. An
+ * image pulled with a tenant's credentials must come from the registry, which checks the credentials.
  */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -11,7 +10,7 @@ import { type HttpReply, type HttpServer, sendAll } from '../../client/transport
 import { readAccess } from './image-access.ts';
 import { blobPath, blobsOf, listImages } from './image-store.ts';
 
-/** The node has work of its own: who is refused asks elsewhere. */
+/** Limits concurrent uploads to protect the node's own workloads. A rejected peer tries another source. */
 const uploadsAtOnce = 4;
 
 export class BlobUploads {
@@ -29,14 +28,14 @@ export class BlobUploads {
   }
 
   async #send(digest: string, reply: HttpReply): Promise<void> {
-    if (!isDigest(digest)) throw new ApiError('BadRequest', 'a blob is asked for by its sha256 digest');
+    if (!isDigest(digest)) throw new ApiError('BadRequest', 'invalid blob digest: expected a sha256 digest');
     if (this.#underWay >= uploadsAtOnce)
-      throw new ApiError('TooManyRequests', 'this node sends as many blobs as it can at once');
+      throw new ApiError('TooManyRequests', 'this node has reached its limit of concurrent blob uploads');
     this.#underWay++;
     try {
       const path = blobPath(this.#directory, digest);
       const file = (await this.#isOpen(digest)) ? await stat(path).catch(() => undefined) : undefined;
-      if (!file) throw new ApiError('NotFound', `no image of this node that is for everybody has ${digest}`);
+      if (!file) throw new ApiError('NotFound', `blob ${digest} not found in any public image on this node`);
       reply.headers({ 'content-type': 'application/octet-stream', 'content-length': file.size });
       await sendAll(reply, createReadStream(path));
     } finally {

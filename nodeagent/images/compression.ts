@@ -1,4 +1,6 @@
-/** Compressed files, told by their first bytes: names and media types are sometimes wrong. */
+/**
+ * Detects a file's compression by its magic bytes, because file names and media types are sometimes wrong.
+ */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createGunzip } from 'node:zlib';
@@ -14,7 +16,7 @@ const magics = {
 
 export type Compression = keyof typeof magics;
 
-/** Undefined for what is not compressed. */
+/** Returns the file's compression format, or undefined if it is not compressed. */
 export async function compressionOf(path: string): Promise<Compression | undefined> {
   const file = await open(path);
   try {
@@ -26,7 +28,7 @@ export async function compressionOf(path: string): Promise<Compression | undefin
   }
 }
 
-/** What the file holds, without its compression. Throws ApiError BadRequest when it is broken. */
+/** Streams the decompressed contents of a file. Throws ApiError BadRequest if the file is corrupt. */
 export async function* plainBytes(path: string): AsyncGenerator<Buffer> {
   const compression = await compressionOf(path);
   if (compression === undefined) yield* createReadStream(path);
@@ -45,7 +47,7 @@ async function* unzipped(path: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Node knows the others' forms only in later versions. */
+/** Decompresses with an external tool, because the oldest supported Node.js version lacks these formats. */
 async function* unpackedBy(tool: Compression, path: string): AsyncGenerator<Buffer> {
   const { execa } = await import('execa');
   const child = execa(tool, ['-dc', '--', path], {
@@ -57,7 +59,10 @@ async function* unpackedBy(tool: Compression, path: string): AsyncGenerator<Buff
     yield* child.stdout;
     const { exitCode } = await child;
     if (exitCode !== 0)
-      throw new ApiError('BadRequest', `it is broken, or ${tool} is not installed on the node`);
+      throw new ApiError(
+        'BadRequest',
+        `decompression failed: the file is corrupt, or ${tool} is not installed on the node`,
+      );
   } finally {
     child.kill('SIGKILL');
   }

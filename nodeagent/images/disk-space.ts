@@ -1,12 +1,12 @@
-/** Room on the disk that images are kept on. */
+/** Checks for free space on the disk that holds the image store. */
 import { statfs } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 
-/** Frees space for images, if that can be done. */
+/** Tries to free this many bytes of disk space for images. */
 export type MakeRoom = (bytes: number) => Promise<unknown>;
 
-/** Throws ApiError InsufficientStorage. */
+/** Ensures that `bytes` are free, freeing space if needed. Throws ApiError InsufficientStorage otherwise. */
 export async function requireSpace(directory: string, bytes: number, makeRoom?: MakeRoom): Promise<void> {
   if ((await freeBytes(directory)) >= bytes) return;
   await makeRoom?.(bytes);
@@ -22,6 +22,6 @@ export async function freeBytes(directory: string): Promise<number> {
 export function noSpace(bytes: number, free: number): ApiError {
   return new ApiError(
     'InsufficientStorage',
-    `the image needs about ${formatMebibytes(bytes)} on the node's disk, ${formatMebibytes(free)} are free`,
+    `the image needs about ${formatMebibytes(bytes)} on the node's disk, but only ${formatMebibytes(free)} are free`,
   );
 }

@@ -1,11 +1,15 @@
 /**
- * Blobs that are on the node for others alone. A manifest may name any blob by its digest, and whoever serves one need not
- * have what it names: so a blob of a private image counts as here only for those who may use such an image.
+ * Finds stored blobs that belong only to other tenants' private images. A manifest can reference any digest,
+ * even if its registry does not have the blob. So a pull may reuse a private image's blob only if it has
+ * access to that image.
  */
 import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, listImages } from './image-store.ts';
 
-/** `fingerprint`: of the login that is used; absent: nobody in particular. */
+/**
+ * Returns the digests of stored blobs that a pull must not reuse. `fingerprint` identifies the pull's
+ * credentials, and is unset for an anonymous pull.
+ */
 export async function foreignBlobs(directory: string, fingerprint?: string): Promise<ReadonlySet<string>> {
   const [own, others] = [new Set<string>(), new Set<string>()];
   for (const { digest } of await listImages(directory)) {

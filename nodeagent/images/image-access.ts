@@ -1,15 +1,17 @@
 /**
- * Who may use an image that is on the node: everybody, if it was loaded by hand or could be pulled by nobody in
- * particular; else whoever showed a login that the registry took. Kept as fingerprints, never as logins.
+ * Access control for images on the node. An image is public if it was loaded from an archive or pulled
+ * without a task's credentials. Otherwise it requires credentials that the registry has accepted. Only
+ * fingerprints of credentials are stored.
  *
- * Invariant: that a tenant's image is on a node gives it to no other tenant (Kubernetes KEP-2535).
+ * Invariant: a tenant cannot use another tenant's private image just because it is on the node (Kubernetes
+ * KEP-2535).
  */
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeWhole } from './whole-file.ts';
 
-/** Fingerprints of the logins that may; 'everybody' when the image is not private. */
+/** The fingerprints of the credentials that may use an image, or 'everybody' for a public image. */
 export type Access = 'everybody' | ReadonlySet<string>;
 
 export async function readAccess(directory: string, digest: string): Promise<Access> {
@@ -21,7 +23,10 @@ export function isAllowed(access: Access, fingerprint?: string): boolean {
   return access === 'everybody' || (fingerprint !== undefined && access.has(fingerprint));
 }
 
-/** A restriction is in place before the image is; what everybody may use stays so. */
+/**
+ * Grants a credential access to a private image. For a new image, call this before storing the image. An
+ * existing public image stays public.
+ */
 export async function restrict(
   directory: string,
   digest: string,

@@ -1,9 +1,9 @@
 /**
- * Removes images nobody uses, the one not used for longest first.
+ * Garbage-collects unused images, least recently used first.
  *
- * Invariant: what a container runs from (the kernel's mount table says so), what a task of this agent may start
- * again, what was preloaded and what was just used stays. An image vanishes at once, by a rename; a removal that
- * is cut short leaves only what the next one takes away.
+ * Invariant: an image is retained if a container has it mounted, if a task on this agent may restart from it,
+ * or if it was preloaded or recently used. An image is removed atomically by a rename, and the next
+ * collection cleans up after an interrupted removal.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
@@ -14,11 +14,13 @@ import { blobPath, blobsOf, imageDirectory, sizeOf } from './image-store.ts';
 
 export interface Collection {
   nowMs: number;
-  /** Digests that are wanted by now, though perhaps nothing runs from them. */
+  /**
+   * Returns the digests of the images that tasks currently need, even if no container is running from them.
+   */
   inUse: () => Promise<ReadonlySet<string>>;
-  /** Used within so long: kept. */
+  /** Images used more recently than this are retained. */
   minAgeMs: number;
-  /** Enough when so much is free; absent: all that is unused goes. */
+  /** Stop after freeing this many bytes. If unset, all unused images are removed. */
   bytes?: number;
 }
 
@@ -27,7 +29,7 @@ export interface Collected {
   freedBytes: number;
 }
 
-/** Files of pulls and loads that were killed are that old at least before they go. */
+/** The minimum age at which files left by interrupted pulls and loads are deleted. */
 const leftoverMs = 3_600_000;
 
 export async function collectImages(directory: string, collection: Collection): Promise<Collected> {
@@ -35,7 +37,7 @@ export async function collectImages(directory: string, collection: Collection): 
   const collected: Collected = { removed: [], freedBytes: 0 };
   for (const digest of await byLastUse(directory)) {
     if (collected.freedBytes >= bytes) break;
-    // Asked for each in its turn: what came before it may have taken long.
+    // Check each image just before removing it, because earlier removals may have taken a long time.
     if (await isUsed(directory, digest, collection)) continue;
     const sizeBytes = (await sizeOf(directory, digest)) ?? 0;
     const names = await removeImage(directory, digest);
@@ -46,7 +48,7 @@ export async function collectImages(directory: string, collection: Collection): 
   return collected;
 }
 
-/** The one not used for longest first. */
+/** Returns the digests of all images, least recently used first. */
 async function byLastUse(directory: string): Promise<string[]> {
   const digests = (await readdir(join(directory, 'images')).catch(() => [])).map((hex) => `sha256:${hex}`);
   const used = await Promise.all(
@@ -61,14 +63,14 @@ async function isUsed(
   { nowMs, inUse, minAgeMs }: Collection,
 ): Promise<boolean> {
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
-  // Shows what an overlay is made of, and where an idmapped mount comes from.
+  // mountinfo lists the lower directories of overlay mounts and the sources of idmapped mounts.
   const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
   if (mounts.includes(`${imageDirectory('/', digest)}/`)) return true;
   const preloaded = Object.values(await readPreloaded(directory)).flat();
   return preloaded.includes(digest) || (await inUse()).has(digest);
 }
 
-/** Kept as the time of the image's description. */
+/** Returns when the image was last used, which is stored as the mtime of its meta.json. */
 async function usedAtMs(directory: string, digest: string): Promise<number> {
   const found = await stat(join(imageDirectory(directory, digest), 'meta.json')).catch(() => undefined);
   return found?.mtimeMs ?? 0;
@@ -82,7 +84,7 @@ async function removeImage(directory: string, digest: string): Promise<string[]>
   await mkdir(join(directory, 'tmp'), { recursive: true });
   await rename(imageDirectory(directory, digest), grave);
   for (const name of names) await removeName(directory, name);
-  // Last, so that a private image is never there without its restriction.
+  // Delete the access list after the image, so that a private image never appears public.
   await rm(join(directory, 'access', `${digest.slice('sha256:'.length)}.json`), { force: true });
   const wanted = await wantedBlobs(directory);
   for (const blob of blobs) if (!wanted.has(blob)) await rm(blobPath(directory, blob), { force: true });
@@ -90,7 +92,7 @@ async function removeImage(directory: string, digest: string): Promise<string[]>
   return names;
 }
 
-/** What killed pulls, loads and removals have left. */
+/** Deletes files left by interrupted pulls, loads and removals. */
 async function removeLeftovers(directory: string, nowMs: number): Promise<void> {
   const isOld = async (path: string): Promise<boolean> => {
     const found = await stat(path).catch(() => undefined);

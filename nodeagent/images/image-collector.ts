@@ -1,6 +1,6 @@
 /**
- * Keeps the disk of the images from filling up: above the high mark, unused images go until the low mark is
- * reached (kubelet's image garbage collection). Others who need room ask with `freeSpace`.
+ * Image garbage collection, as in the kubelet: when disk usage exceeds the high threshold, unused images are
+ * removed until it falls to the low threshold. Other code that needs disk space calls `freeSpace`.
  */
 import { statfs } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
@@ -11,7 +11,7 @@ import { findImage, touchImage } from './image-store.ts';
 
 export interface CollectorOptions {
   directory: string;
-  /** References that tasks of this node have use for, by name or digest. */
+  /** Returns the image references (names or digests) that tasks on this node need. */
   references: () => string[];
   highPercent: number;
   lowPercent: number;
@@ -40,20 +40,23 @@ export class ImageCollector {
     await this.#loop.stop();
   }
 
-  /** Removes unused images, oldest use first, until about so many bytes are free; all of them without a number. */
+  /**
+   * Removes unused images, least recently used first, until about `bytes` have been freed. Removes all unused
+   * images if `bytes` is unset.
+   */
   async freeSpace(bytes?: number): Promise<Collected> {
     const { minAgeMs } = this.#options;
     return this.#collect({ minAgeMs, ...(bytes === undefined ? {} : { bytes }) });
   }
 
-  /** Removes all that nothing uses now, however new. */
+  /** Removes all unused images, regardless of their age. */
   prune(): Promise<Collected> {
     return this.#collect({ minAgeMs: 0 });
   }
 
   async #check(): Promise<void> {
     const { directory, highPercent, lowPercent } = this.#options;
-    // Other agents may share the directory: what is wanted here is used as of now, also for them.
+    // Mark the images in use as just used, so that other agents sharing this directory do not remove them.
     for (const digest of await this.#inUse()) await touchImage(directory, digest, this.#options.clock.now());
     const disk = await statfs(directory);
     const usedPercent = 100 * (1 - disk.bavail / disk.blocks);

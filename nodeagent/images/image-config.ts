@@ -1,4 +1,4 @@
-/** What an image says about how to run it, and how a task's own words go over it. */
+/** Reads an image's runtime configuration and applies a container's overrides (command, args, user) to it. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { readImageFile } from './image-files.ts';
 
@@ -10,13 +10,16 @@ export interface ImageConfig {
   WorkingDir?: string;
   /** `name`, `name:group`, `uid` or `uid:gid`. */
   User?: string;
-  /** By path: what it writes to, and wants kept apart from its root. */
+  /** The paths that the image declares as volumes, to be stored outside its root filesystem. */
   Volumes?: Record<string, object> | null;
-  /** What asks it to end; absent: SIGTERM. */
+  /** The signal that stops the container. Defaults to SIGTERM. */
   StopSignal?: string;
 }
 
-/** Kubernetes' table: command replaces the entrypoint and drops the image's command; args replace the command. */
+/**
+ * Returns the command line by Kubernetes' rules: `command` replaces the image's Entrypoint and drops its Cmd;
+ * `args` replaces its Cmd.
+ */
 export function commandLine(
   { command, args }: Pick<Container, 'command' | 'args'>,
   image: ImageConfig,
@@ -32,8 +35,9 @@ export interface User {
 }
 
 /**
- * Numbers of the user to run as, in the first group that the image's own files give him. Undefined when the image
- * names a user that they do not know.
+ * Resolves the UID and GID to run as. The GID defaults to the user's primary group in the image's
+ * /etc/passwd. Returns undefined if the image names a user or group that its /etc/passwd or /etc/group does
+ * not list.
  */
 export async function userOf(
   securityContext: { runAsUser?: number; runAsGroup?: number },
@@ -52,7 +56,7 @@ export async function userOf(
   return Number.isInteger(uid) && Number.isInteger(gid) ? { uid, gid: runAsGroup ?? gid } : undefined;
 }
 
-/** The further groups that the image's files put a user in. */
+/** Returns the user's supplementary groups from the image's /etc/group. */
 export async function groupsOf({ uid }: User, rootfs: string): Promise<number[]> {
   const names = (await table(rootfs, 'passwd'))
     .filter(([, , id]) => id === `${uid}`)

@@ -1,8 +1,8 @@
 /**
- * Everything that an image's manifest names, onto the node: from other nodes or its registry, verified and unpacked.
+ * Downloads the blobs in an image's manifest from peer nodes or the registry, then verifies and unpacks them.
  *
- * Invariant: a failed pull leaves no image and no name; blobs that came whole are kept for the next try, and so is
- * the beginning of the others, unless the disk is short.
+ * Invariant: a failed pull leaves no image and no name. Complete and partial blobs are retained for the next
+ * attempt, unless the disk is nearly full.
  */
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -24,21 +24,30 @@ export interface FetchOptions {
   directory: string;
   signal: AbortSignal;
   report: Report;
-  /** Asked for every blob before the registry is; absent: the registry alone. */
+  /**
+   * Downloads a blob from peer nodes, which are tried before the registry. If unset, only the registry is
+   * used.
+   */
   fromPeers?: PeerFetch;
-  /** Frees space for images, if that can be done. */
+  /** Tries to free disk space for the image. */
   makeRoom?: MakeRoom;
-  /** Blobs that are fetched though they are here (foreign-blobs.ts). */
+  /** Blobs of other tenants' private images, which must be downloaded even though they are on the node. */
   foreign: ReadonlySet<string>;
-  /** Whose beginnings of blobs may be used: what somebody got with a login is for nobody else. */
+  /** The owner of partial downloads. Data downloaded with one credential is never resumed with another. */
   user: string;
 }
 
-/** Compressed layers are kept, and unpacked to about twice their size. */
+/**
+ * The disk space needed per downloaded byte: compressed layers are retained, and unpack to about twice their
+ * size.
+ */
 const diskPerDownload = 3;
 const blobsAtOnce = 3;
 
-/** Throws ApiError InsufficientStorage, BadRequest (corrupt) or what the registry said. */
+/**
+ * Downloads and unpacks an image. Throws ApiError InsufficientStorage, BadRequest (corrupt data) or the
+ * registry's error.
+ */
 export async function fetchImage(
   image: ResolvedImage,
   manifest: FoundManifest,
@@ -49,7 +58,7 @@ export async function fetchImage(
   const find = () => missing([config, ...layers], options);
   const bytes = sizeOf(await find()) * diskPerDownload;
   await requireSpace(directory, bytes, options.makeRoom);
-  // Making room may have taken away what an older image had of it.
+  // Check again: freeing disk space may have deleted blobs that this image shares with an older image.
   const wanted = await find();
   await makeBlobDirectory(directory);
   await inScratch(directory, async (scratch) => {
@@ -111,7 +120,7 @@ async function fetchBlobs(
       slots
         .run(() => one(blob))
         .catch((error: unknown) => {
-          // The first failure is the reason; the others end because of it.
+          // Abort the other downloads, and report the first failure as the cause.
           if (!failed.signal.aborted) failed.abort(error);
           throw error;
         }),
@@ -120,7 +129,10 @@ async function fetchBlobs(
   if (results.some(({ status }) => status === 'rejected')) throw failed.signal.reason;
 }
 
-/** What a registry has begun it goes on with; else other nodes are asked first, and other places of the image last. */
+/**
+ * Downloads a blob from peer nodes, or else from the registry that resolved the image, or else from its other
+ * registries. A partial download skips the peers and resumes from a registry.
+ */
 async function fetchBlob(
   { client, from, others }: ResolvedImage,
   blob: Descriptor,
@@ -149,12 +161,18 @@ function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Desc
   return join(scratch, digest.replace(':', '-'));
 }
 
-/** Where the beginning of a blob waits for the next pull; it goes with other leftovers when none comes. */
+/**
+ * Returns the path where a partial blob is stored for the next pull to resume. Garbage collection deletes it
+ * if no pull does.
+ */
 function keptPath({ directory, user }: FetchOptions, { digest }: Descriptor): string {
   return join(directory, 'tmp', `part-${user}-${digest.replace(':', '-')}`);
 }
 
-/** By a rename: of several pulls at once only one has it. */
+/**
+ * Claims a partial download, if there is one. The rename is atomic, so only one concurrent pull gets the
+ * file.
+ */
 async function takePart(options: ScratchOptions, blob: Descriptor): Promise<boolean> {
   return rename(keptPath(options, blob), partPath(options, blob)).then(
     () => true,

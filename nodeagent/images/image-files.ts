@@ -1,22 +1,25 @@
 /**
- * Small files of an image, as a process in its container finds them. Whoever made the image chose what is there: links
- * lead nowhere outside, and nothing but a file is opened.
+ * Reads small files from an image's root filesystem as a process in the container would see them. Image
+ * contents are untrusted, so symlinks resolve inside the root and only regular files are opened.
  */
 import { lstat, readFile, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** The kernel's. */
+/** The Linux kernel's limit on symlinks in one path lookup. */
 const maxLinks = 40;
 const maxBytes = 1024 ** 2;
 
-/** Undefined when there is no file at that path, or none of a sensible size. */
+/** Returns the file's text, or undefined if it is missing, not a regular file or larger than 1 MiB. */
 export async function readImageFile(rootfs: string, path: string): Promise<string | undefined> {
   const found = (await followLinks(rootfs, path)) ?? '';
   const stats = await lstat(found).catch(() => undefined);
   return stats?.isFile() && stats.size <= maxBytes ? readFile(found, 'utf8') : undefined;
 }
 
-/** Where on the node that path of the image is, whether or not something is there; undefined for a loop. */
+/**
+ * Resolves a path inside the image to a host path, which need not exist. Returns undefined for a symlink
+ * loop.
+ */
 export async function followLinks(rootfs: string, path: string): Promise<string | undefined> {
   const left = path.split('/');
   let walked = '/';

@@ -1,6 +1,6 @@
 /**
- * Manifests: what an image is made of, by digest. Docker's and OCI's differ only in the names of their media
- * types. Pure.
+ * Parses and converts image manifests. Docker and OCI manifests differ only in their media type names. Pure
+ * functions.
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -16,14 +16,14 @@ export interface ImageManifest {
   layers: Descriptor[];
 }
 
-/** What an image is made for, as its index and its configuration say it. */
+/** The platform that an image was built for, as given in its index or configuration. */
 export interface ImagePlatform {
   os?: string;
   architecture?: string;
   variant?: string;
 }
 
-/** An entry of an index. */
+/** An entry of a multi-platform image index. */
 export interface PlatformManifest extends Descriptor {
   platform?: ImagePlatform;
 }
@@ -38,7 +38,7 @@ const ociTypes: Record<string, string> = {
   'application/vnd.docker.image.rootfs.diff.tar.zstd': `${ociPrefix}.layer.v1.tar+zstd`,
   'application/vnd.docker.image.rootfs.foreign.diff.tar.gzip': `${ociPrefix}.layer.v1.tar+gzip`,
 };
-/** What a registry is asked for, the whole family. */
+/** The manifest and index media types that the agent accepts from a registry. */
 export const manifestTypes: readonly string[] = [
   ociManifestType,
   `${ociPrefix}.index.v1+json`,
@@ -46,7 +46,7 @@ export const manifestTypes: readonly string[] = [
   'application/vnd.docker.distribution.manifest.list.v2+json',
 ];
 
-/** Of the configuration, too: both are read whole. */
+/** The size limit for a manifest and for an image configuration, both of which are read into memory. */
 export const maxManifestBytes = 4 * 1024 * 1024;
 const maxLayers = 500;
 
@@ -54,13 +54,15 @@ export function sha256(bytes: Buffer): string {
   return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 }
 
-/** The digest of `bytes` by the algorithm that a digest names; undefined when `digest` is a tag. */
+/** Hashes `bytes` with the same algorithm as `digest`. Returns undefined if `digest` is a tag. */
 export function digestAs(digest: string, bytes: Buffer): string | undefined {
   const [, algorithm] = /^(sha256|sha384|sha512):[a-f0-9]+$/.exec(digest) ?? [];
   return algorithm && `${algorithm}:${createHash(algorithm).update(bytes).digest('hex')}`;
 }
 
-/** What an index names; undefined when `bytes` are no index. Throws ApiError BadRequest. */
+/**
+ * Returns the entries of an image index, or undefined if `bytes` is not an index. Throws ApiError BadRequest.
+ */
 export function indexEntries(bytes: Buffer): PlatformManifest[] | undefined {
   const { manifests } = parsed(bytes) as { manifests?: unknown };
   return Array.isArray(manifests) ? (manifests.filter(isDescriptor) as PlatformManifest[]) : undefined;
@@ -70,21 +72,24 @@ export function indexEntries(bytes: Buffer): PlatformManifest[] | undefined {
 export function parseManifest(bytes: Buffer): ImageManifest {
   const { config, layers } = parsed(bytes) as Partial<ImageManifest>;
   if (!isDescriptor(config) || !Array.isArray(layers) || !layers.every(isDescriptor))
+    throw new ApiError('BadRequest', 'unsupported image manifest format: expected OCI or Docker v2');
+  if (layers.length > maxLayers)
     throw new ApiError(
       'BadRequest',
-      'the manifest is of a kind this node cannot run (want OCI or Docker v2)',
+      `the image has ${layers.length} layers, more than the limit of ${maxLayers}`,
     );
-  if (layers.length > maxLayers)
-    throw new ApiError('BadRequest', `the image has ${layers.length} layers, more than ${maxLayers}`);
   if (config.size > maxManifestBytes)
     throw new ApiError(
       'BadRequest',
-      `the image's configuration has ${config.size} bytes, too many to be read`,
+      `the image configuration is too large (${config.size} bytes; the limit is ${maxManifestBytes})`,
     );
   return { config, layers };
 }
 
-/** The manifest with OCI's names in it, for tools that know no others. `others`: layers that take the place of its own. */
+/**
+ * Converts a manifest to OCI media types, for tools that support only those. If set, `others` replaces its
+ * layers.
+ */
 export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buffer {
   const { config, layers } = parseManifest(bytes);
   const renamed = (descriptor: Descriptor): Descriptor => ({
@@ -95,7 +100,7 @@ export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buff
   return Buffer.from(JSON.stringify({ ...manifest, layers: (others ?? layers).map(renamed) }));
 }
 
-/** A layout's table of contents that names one manifest `image`. */
+/** Returns the index.json of an OCI layout that contains this one manifest under the name `image`. */
 export function layoutIndex(manifest: Buffer): { schemaVersion: 2; manifests: [Descriptor] } {
   const descriptor = {
     mediaType: ociManifestType,
@@ -121,7 +126,7 @@ function parsed(bytes: Buffer): object {
     const value: unknown = JSON.parse(bytes.toString('utf8'));
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Said below.
+    // Invalid JSON is reported by the error below.
   }
-  throw new ApiError('BadRequest', 'the manifest is no JSON object');
+  throw new ApiError('BadRequest', 'the image manifest is not a valid JSON object');
 }

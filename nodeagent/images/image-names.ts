@@ -1,15 +1,16 @@
 /**
- * What images are called on this node: `names/<escaped name>` holds the digest, and whether it was pulled. Of a name that
- * is too long for that, the file is called by its hash, and the name is in it.
+ * Maps image names to digests on this node. The file `names/<escaped name>` holds the digest and whether the
+ * image was pulled. If the name is too long for a file name, the file is named by its hash and also holds the
+ * name.
  *
- * Invariant: whoever sees a name finds its image complete: it is written last, and whole.
+ * Invariant: a name always refers to a complete image, because it is written last and atomically.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeWhole } from './whole-file.ts';
 
-/** What a name stands for, and how it came here. */
+/** The digest that an image name refers to, and whether the image was loaded or pulled. */
 export interface NamedImage {
   digest: string;
   origin: 'loaded' | 'pulled';
@@ -18,7 +19,7 @@ export interface NamedImage {
 const maxFileNameLength = 255;
 const entry = /^(sha256:[a-f0-9]{64})( pulled)?(?:\n(.+))?$/;
 
-/** `name` in its normal form, as everywhere here. */
+/** Returns the image that a name refers to. Like all functions in this file, it expects a normalized name. */
 export async function lookUp(directory: string, name: string): Promise<NamedImage | undefined> {
   return (await readEntry(directory, fileOf(name)))?.image;
 }
@@ -37,7 +38,7 @@ export async function removeName(directory: string, name: string): Promise<void>
   await rm(join(directory, 'names', fileOf(name)), { force: true });
 }
 
-/** All names, and what each stands for. */
+/** Returns all image names on the node, each with the image it refers to. */
 export async function readNames(directory: string): Promise<Map<string, NamedImage>> {
   const files = await readdir(join(directory, 'names')).catch(() => []);
   const entries = await Promise.all(files.map((file) => readEntry(directory, file)));

@@ -1,8 +1,8 @@
 /**
- * One pull: what a name stands for now, whether that may be used by who asks, and all of it onto the node.
+ * Performs an image pull: resolves the name to a digest, checks access and downloads the image.
  *
- * Invariant: one digest is fetched once at a time for one login, however many want it. A pull takes as long as data
- * comes; each of its steps gives up by itself when nothing does.
+ * Invariant: concurrent pulls of the same digest with the same credentials share one download. A pull has no
+ * overall timeout; each step times out when it stops receiving data.
  */
 import { mkdir } from 'node:fs/promises';
 import { type ImageName, normalText, pinned } from '../../api/kinds/tasks/image-reference.ts';
@@ -24,16 +24,16 @@ import type { Report } from './report.ts';
 export interface PullOptions {
   directory: string;
   registries?: Registries;
-  /** The node's own logins: a Docker configuration file, read at every pull. */
+  /** The path of a Docker config file with the node's registry credentials. It is read on every pull. */
   authFile?: string;
   makeRoom?: MakeRoom;
-  /** Other nodes that may have the image; absent: there are none. */
+  /** Peer nodes that may have the image. If unset, only registries are used. */
   peers?: Pick<ImagePeers, 'having'>;
 }
 
 export interface PullWish {
   name: ImageName;
-  /** Of the task itself; the node has others. */
+  /** The task's registry credentials. The node's own credentials are in `authFile`. */
   logins: readonly Credential[];
   signal: AbortSignal;
   report: Report;
@@ -41,7 +41,10 @@ export interface PullWish {
 
 export interface PulledImage {
   digest: string;
-  /** Of what the name stands for; differs where that is made for many machines. */
+  /**
+   * The digest that the name resolves to. For a multi-platform image this is the index, so it differs from
+   * `digest`.
+   */
   namedDigest: string;
 }
 
@@ -59,12 +62,12 @@ export class ImagePulls {
     this.#options = { registries: noRegistries, ...options };
   }
 
-  /** Throws ApiError. */
+  /** Pulls an image and returns its digests. Throws ApiError on failure. */
   async pull(wish: PullWish): Promise<PulledImage> {
     try {
       return await this.#pull(wish);
     } catch (error) {
-      // The next one reads certificates anew: they may be what was wrong.
+      // Make the next pull reload the TLS certificates, which may have caused this failure.
       this.#connections = undefined;
       throw error;
     }
@@ -74,7 +77,7 @@ export class ImagePulls {
     const { directory, registries, authFile } = this.#options;
     await mkdir(directory, { recursive: true, mode: 0o711 });
     this.#connections ??= new Connections(registries);
-    report('asking the registry');
+    report('contacting the registry');
     const normal = normalText(name);
     const resolved = await resolveImage(name, {
       registries,
@@ -84,13 +87,14 @@ export class ImagePulls {
       mayBeHere: (await lookUp(directory, normal)) !== undefined,
     });
     const { namedDigest, from } = resolved;
-    // Whom the node itself speaks for is everybody on it.
+    // An image pulled with the node's own credentials is available to every task on the node.
     const isPrivate = from.login !== undefined && taskLogins.includes(from.login);
     const print = isPrivate ? fingerprint(from.login!, name) : undefined;
     const digest =
       (await this.#usable(pinned(name, namedDigest), print)) ??
       (await this.#bring(resolved, { signal, report, print }));
-    // Not before: a registry that only knows the manifest gives nobody a right to the image.
+    // Grant access only after the download: a registry that serves just the manifest must not unlock a stored
+    // image.
     if (print === undefined) await makePublic(directory, digest);
     else await restrict(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinned(name, namedDigest), pinned(name, digest)]))
@@ -98,7 +102,9 @@ export class ImagePulls {
     return { digest, namedDigest };
   }
 
-  /** The digest of the image that is here under a name, if it may be used. */
+  /**
+   * Returns the digest of the local image with this name, if the credential with this fingerprint may use it.
+   */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;
     const { digest } = (await lookUp(directory, name)) ?? {};
@@ -106,7 +112,10 @@ export class ImagePulls {
     return isAllowed(await readAccess(directory, digest), print) ? digest : undefined;
   }
 
-  /** Gives the digest of the image for this machine, which is here and may be used afterwards. */
+  /**
+   * Downloads the image for this node's platform, unless it is already present and accessible. Returns its
+   * digest.
+   */
   async #bring(resolved: ResolvedImage, how: FetchWish): Promise<string> {
     const { directory } = this.#options;
     const { print, signal } = how;
@@ -120,7 +129,7 @@ export class ImagePulls {
     return digest;
   }
 
-  /** Who comes second with the same login, or none, shares what becomes of the first. */
+  /** Downloads the image, or joins a download of it that is in progress with the same credentials. */
   async #fetchOnce(image: ResolvedImage, manifest: FoundManifest, how: FetchWish): Promise<void> {
     const key = `${manifest.digest} ${how.print}`;
     const underWay = this.#fetches.get(key);
@@ -143,7 +152,7 @@ export class ImagePulls {
     { signal, print, report }: FetchWish,
   ): Promise<void> {
     const { directory, makeRoom, peers } = this.#options;
-    // Nodes give one another what is for everybody alone.
+    // Nodes share only public images with each other.
     const fromPeers = print === undefined ? await peers?.having(manifest.digest, signal) : undefined;
     await fetchImage(image, manifest, {
       directory,
@@ -158,6 +167,6 @@ export class ImagePulls {
 }
 
 interface FetchWish extends Pick<PullWish, 'signal' | 'report'> {
-  /** Fingerprint of the login the image is private to. */
+  /** The fingerprint of the credentials for a private image. Undefined for a public image. */
   print: string | undefined;
 }

@@ -1,9 +1,9 @@
 /**
- * Images for tasks that are to start: what is here and may be used is given at once; the rest is pulled beside
- * the task's turn, which is woken when that ended.
+ * Provides images for containers that are about to start. An accessible local image is returned immediately.
+ * Other images are pulled in the background, and the task's sync loop is woken when the pull finishes.
  *
- *   asked ─▶ pulling ─▶ ready
- *              └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
+ *   requested ─▶ pulling ─▶ ready
+ *                   └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
  */
 import { type ImageName, normalText, parseReference, pinned } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
@@ -22,13 +22,13 @@ export interface PullerOptions extends PullOptions {
 }
 
 export interface ImageRequest {
-  /** Whose pull it is: the container's own, over all its starts. */
+  /** Identifies the container that needs the image. It stays the same across restarts. */
   owner: string;
   image: string;
   policy?: PullPolicy;
-  /** The task's own logins, asked for only when they matter. */
+  /** Returns the task's registry credentials. Called only when they are needed. */
   logins: () => Promise<Credential[]>;
-  /** The pull ended, in whichever way. */
+  /** Called when the pull finishes, whether it succeeded or failed. */
   wake: () => void;
   onEvent: (type: 'Normal' | 'Warning', reason: string, message: string) => void;
 }
@@ -46,7 +46,7 @@ type Pull = { image: string } & (
 const pullsAtOnce = 3;
 const baseBackoffMs = 10_000;
 const maxBackoffMs = 300_000;
-/** How long the failure itself is shown, before the back-off. */
+/** How long a container shows ErrImagePull before it changes to ImagePullBackOff. */
 const failureShownMs = 2000;
 const lookAgainMs = 10_000;
 
@@ -63,13 +63,16 @@ export class ImagePuller {
     this.#work = new ImagePulls(options);
   }
 
-  /** Never throws for what is wrong with the image, its registry or the network. */
+  /**
+   * Returns the image if it is ready, and otherwise starts a pull if allowed. Image, registry and network
+   * errors are returned as a waiting state, not thrown.
+   */
   async ensure(request: ImageRequest): Promise<ImageAnswer> {
     const { directory, clock } = this.#options;
     const name = parseReference(request.image);
     if (name === undefined) return this.#refuse(request);
     const normal = normalText(name);
-    // What was pulled for another image it had before is no use to it.
+    // If the container's image has changed, discard the state of its previous pull.
     if (this.#pulls.get(request.owner)?.image !== normal) this.#pulls.delete(request.owner);
     const done = this.#takePulled(request.owner);
     if (done) return this.#ready(done.digest, done.imageID);
@@ -98,12 +101,14 @@ export class ImagePuller {
     return this.#pulling(normal, '');
   }
 
-  /** Nobody waits for it any more; what is under way is finished, for the next who wants it. */
+  /**
+   * Drops a container's pull state. A pull in progress continues, so that other containers can use the image.
+   */
   forget(owner: string): void {
     this.#pulls.delete(owner);
   }
 
-  /** Pulls for the node itself, with its own logins; throws ApiError. */
+  /** Pulls an image with the node's own credentials, on behalf of no task. Throws ApiError. */
   async pull(reference: string, report: Report = silentReport): Promise<{ name: string; digest: string }> {
     const name = parseReference(reference);
     if (name === undefined) throw new ApiError('BadRequest', notReference(reference));
@@ -112,7 +117,7 @@ export class ImagePuller {
   }
 
   async stop(): Promise<void> {
-    this.#stopped.abort(new ApiError('ServiceUnavailable', 'the agent stops'));
+    this.#stopped.abort(new ApiError('ServiceUnavailable', 'the node agent is shutting down'));
     await Promise.allSettled(this.#underWay);
   }
 
@@ -129,7 +134,7 @@ export class ImagePuller {
     const image = await imageAt(directory, digest);
     return image
       ? { state: 'ready', image, imageID }
-      : this.#wait('ErrImagePull', 'the image was removed as soon as it was there');
+      : this.#wait('ErrImagePull', 'the image was removed from the node immediately after it was pulled');
   }
 
   #refuse({ image, onEvent }: ImageRequest): ImageAnswer {
@@ -149,7 +154,7 @@ export class ImagePuller {
     return { state: 'waiting', reason, message, retryAtMs: this.#options.clock.now() + pauseMs };
   }
 
-  /** Undefined when it may be tried now. */
+  /** Returns the waiting state after a failed pull, or undefined once the backoff has expired. */
   #pauseAfter(pull: Extract<Pull, { state: 'failed' }>, normal: string): ImageAnswer | undefined {
     const { failedMs, failures, reason, message } = pull;
     const agoMs = this.#options.clock.monotonicMs() - failedMs;
@@ -185,7 +190,7 @@ export class ImagePuller {
         ]);
       },
       (error: unknown) => {
-        const message = `pulling image ${quoted}: ${asApiError(error).message}`;
+        const message = `failed to pull image ${quoted}: ${asApiError(error).message}`;
         const failure = { reason: 'ErrImagePull', message, failedMs: clock.monotonicMs() };
         settle({ state: 'failed', image, failures: failures + 1, ...failure }, [
           'Warning',
@@ -201,7 +206,7 @@ export class ImagePuller {
     { logins, report }: { logins: ImageRequest['logins']; report: Report },
   ): Promise<PulledImage> {
     const { signal } = this.#stopped;
-    report('waiting for other pulls');
+    report('waiting for other image pulls to finish');
     const pulling = this.#slots.run(async () => {
       signal.throwIfAborted();
       return this.#work.pull({ name, logins: await logins(), signal, report });
@@ -216,7 +221,10 @@ export class ImagePuller {
     }
   }
 
-  /** A task's own login counts only if the registry once took it for this very image. */
+  /**
+   * Reports whether the task may use a local image. A private image requires credentials that the registry
+   * has already accepted for that image.
+   */
   async #mayUse(digest: string, name: ImageName, { logins }: ImageRequest): Promise<boolean> {
     const access = await readAccess(this.#options.directory, digest);
     if (access === 'everybody') return true;
@@ -235,6 +243,6 @@ function notReference(image: string): string {
 
 function neverMessage(normal: string, here: ReadyImage | undefined): string {
   return here
-    ? `image ${normal} is on the node, but the task shows no login that may pull it`
+    ? `image ${normal} is on the node, but it is private and the task has no credentials that were accepted for it; check imagePullSecrets`
     : `image ${normal} is not on the node, and may not be pulled (imagePullPolicy: Never): load it with 'gantry image load'`;
 }

@@ -1,14 +1,14 @@
 /**
- * What administrators may ask of a node's images, over the agent's own port:
+ * The node agent's HTTP API for administrators to manage images:
  *
- *   GET /images                        what is here, how large, and who uses it
- *   PUT /images?name=…                 take in the archive that is the body
- *   GET /images/archive?reference=…    one image as an archive
- *   POST /images/pull?reference=…      pull it, as the node itself
- *   POST /images/prune                 remove what nothing uses
+ *   GET  /images                      list images with their sizes and the tasks that use them
+ *   PUT  /images?name=…               load the archive in the request body
+ *   GET  /images/archive?reference=…  export an image as an archive
+ *   POST /images/pull?reference=…     pull an image with the node's credentials
+ *   POST /images/prune                remove unused images
  *
- * What takes long says how far it is to who asks with `progress=true`: lines of JSON, `{"progress": "…"}`, and last the
- * answer itself, or `{"error": <Status>}`.
+ * With `progress=true`, loads and pulls stream JSON lines: `{"progress": "…"}` updates, followed by the
+ * result or `{"error": <Status>}`.
  */
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
@@ -35,7 +35,7 @@ import { findImage, listImages } from './image-store.ts';
 import { type Report, silentReport } from './report.ts';
 import { writeWhole } from './whole-file.ts';
 
-/** A use of an image: `namespace/task`, and the reference it is used by. */
+/** A task (`namespace/task`) that uses an image, and the image reference in its spec. */
 export interface ImageUse {
   user: string;
   reference: string;
@@ -50,7 +50,7 @@ export interface ImageRequestsOptions {
   clock: Clock;
 }
 
-/** Between two lines that say the same with other numbers. */
+/** The minimum interval between progress lines that differ only in their numbers. */
 const progressMs = 500;
 
 export class ImageRequests {
@@ -73,7 +73,7 @@ export class ImageRequests {
     server.get(`${path}/archive`, async (request, reply) => {
       const query = queryOf(request);
       const format = query.get('format') === 'docker-archive' ? 'docker-archive' : 'oci-archive';
-      // It is there until it has been sent.
+      // The temporary archive is deleted when the callback resolves, so the callback waits until it is sent.
       await exportImage(directory, { reference: referenceIn(request), format }, (archive) =>
         sendAll(reply.type('application/x-tar'), createReadStream(archive)),
       );
@@ -135,7 +135,7 @@ export class ImageRequests {
   }
 }
 
-/** Passes on what comes, and says how much of it is there. */
+/** Returns a stream transform that passes the upload through and reports how many bytes have arrived. */
 function counted({ headers }: IncomingMessage, { report = silentReport }: LoadOptions) {
   const length = Number(headers['content-length'] ?? 0);
   return async function* (chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
@@ -148,7 +148,10 @@ function counted({ headers }: IncomingMessage, { report = silentReport }: LoadOp
   };
 }
 
-/** Agents of one machine may share a store: who asks them all learns by this which do. */
+/**
+ * Returns the image store's unique ID. Agents on one machine may share a store, and clients use the ID to
+ * detect that.
+ */
 async function storeId(directory: string): Promise<string> {
   const path = join(directory, 'store-id');
   const known = await readFile(path, 'utf8').catch(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * What an image's name stands for now, and who says so: mirrors first, then the registry itself, each with every login
- * that is for it.
+ * Resolves an image name to a digest. Tries mirrors first and then the registry, each with all matching
+ * credentials.
  */
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -23,25 +23,31 @@ export interface ResolveOptions {
   connections: Connections;
   logins: readonly Credential[];
   signal: AbortSignal;
-  /** It may be on the node already: then it is enough to hear its digest, which costs nothing at the registry. */
+  /**
+   * Whether the image may already be on the node. If so, only its digest is requested, which is cheaper than
+   * the manifest.
+   */
   mayBeHere: boolean;
 }
 
 export interface ResolvedImage {
-  /** Of what the name stands for; the image's own differs where that is made for many machines. */
+  /** The digest that the name resolves to. For a multi-platform image this is the digest of the index. */
   namedDigest: string;
-  /** Who says so. */
+  /** The repository (registry or mirror) that resolved the name. */
   from: Repository;
-  /** Other places that may have what it is made of. */
+  /** Other repositories that may have the image's blobs. */
   others: readonly Repository[];
   client: RegistryClient;
-  /** What the name stands for, if it was fetched to find that out. */
+  /** The manifest or index that the name resolves to, if it was downloaded during resolution. */
   named?: FoundManifest;
 }
 
 const maxIndexDepth = 4;
 
-/** Throws what the places that were asked say: of one alone as it says it, of several in one ApiError. */
+/**
+ * Resolves an image name. If every endpoint fails, throws the only endpoint's error, or one ApiError that
+ * combines them.
+ */
 export async function resolveImage(name: ImageName, options: ResolveOptions): Promise<ResolvedImage> {
   const client = new RegistryClient(options.connections);
   const places = placesOf(name, options);
@@ -55,7 +61,7 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
         return { ...found, from, others, client };
       } catch (error) {
         options.signal.throwIfAborted();
-        // What is told to somebody with a login says more than what is told to nobody.
+        // Prefer the error from an authenticated request, which is more informative than an anonymous one.
         if (from.login || problem === undefined) problem = error;
         if (!hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) break;
       }
@@ -67,10 +73,10 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
   throw new ApiError(errors.at(-1)!.reason, errors.map(({ message }) => message).join('; '));
 }
 
-/** For each place its users, nobody in particular last. */
+/** Returns, for each endpoint, the credentials to try in order. Anonymous access comes last. */
 function placesOf(name: ImageName, { registries, logins }: ResolveOptions): Repository[][] {
   return endpointsOf(registries, name).map((endpoint) => {
-    // A login is for one host: a mirror never gets to see that of the registry it stands for.
+    // Credentials are per host: never send the upstream registry's credentials to a mirror.
     const registry = endpoint.mirrorOf === undefined ? name.registry : registryAt(endpoint.url);
     const own = credentialsFor(logins, { registry, repository: endpoint.repository });
     const users = [...own, ...(endpoint.login ? [endpoint.login] : [])];
@@ -91,7 +97,7 @@ async function ask(
   return { namedDigest: named.digest, named };
 }
 
-/** The manifest for this machine. Throws ApiError NotFound when there is none. */
+/** Returns the manifest for this node's platform. Throws ApiError NotFound if there is none. */
 export async function manifestOf(image: ResolvedImage, signal: AbortSignal): Promise<FoundManifest> {
   const { client, from, namedDigest } = image;
   const named = image.named ?? (await client.manifest(from, namedDigest, signal));
@@ -106,7 +112,7 @@ async function manifestIn(
   const entries = indexEntries(named.bytes);
   if (!entries) return named;
   if (depth === maxIndexDepth)
-    throw new ApiError('BadRequest', 'the image is an index of indexes without end');
+    throw new ApiError('BadRequest', `the image's indexes are nested more than ${maxIndexDepth} levels deep`);
   const refused: ImagePlatform[] = [];
   for (const entry of manifestsForHere(entries)) {
     const found = await image.client.manifest(image.from, entry.digest, signal);
@@ -119,7 +125,7 @@ async function manifestIn(
   throw notForHere(refused);
 }
 
-/** As the image's own configuration has it. */
+/** Reads the platform from the image's configuration blob. */
 async function platformOf(
   { bytes }: FoundManifest,
   { client, from }: ResolvedImage,
@@ -128,7 +134,7 @@ async function platformOf(
   const { config } = parseManifest(bytes);
   const body = await readBody(await client.blob(from, config.digest, 0, signal), maxManifestBytes);
   if (sha256(body) !== config.digest)
-    throw new ApiError('BadRequest', 'corrupt: the configuration of the image');
+    throw new ApiError('BadRequest', 'the image configuration is corrupt: it does not match its digest');
   const { os, architecture, variant } = JSON.parse(body.toString('utf8'));
   return { os, architecture, variant };
 }

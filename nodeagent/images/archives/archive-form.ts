@@ -1,4 +1,4 @@
-/** Compressed archives of images, unpacked within bounds. */
+/** Decompresses image archives, using at most half of the free disk space. */
 import { createWriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -8,7 +8,10 @@ import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import { compressionOf, plainBytes } from '../compression.ts';
 import { freeBytes } from '../disk-space.ts';
 
-/** The archive itself, or a plain copy of it at `path`. Throws ApiError BadRequest or InsufficientStorage. */
+/**
+ * Decompresses the archive to `path` and returns that path, or returns `archive` if it is not compressed.
+ * Throws ApiError BadRequest or InsufficientStorage.
+ */
 export async function plainArchive(archive: string, path: string): Promise<string> {
   if ((await stat(archive).catch(() => undefined))?.isFile() !== true) return archive;
   if ((await compressionOf(archive)) === undefined) return archive;
@@ -18,7 +21,10 @@ export async function plainArchive(archive: string, path: string): Promise<strin
     for await (const chunk of chunks) {
       bytes += chunk.length;
       if (bytes > maxBytes)
-        throw new ApiError('InsufficientStorage', `it unpacks to more than ${formatMebibytes(maxBytes)}`);
+        throw new ApiError(
+          'InsufficientStorage',
+          `not enough disk space on the node: the image archive decompresses to more than ${formatMebibytes(maxBytes)}`,
+        );
       yield chunk;
     }
   };
@@ -26,7 +32,7 @@ export async function plainArchive(archive: string, path: string): Promise<strin
     await pipeline(plainBytes(archive), bounded, createWriteStream(path, { mode: 0o600 }));
   } catch (error) {
     if (error instanceof ApiError) throw error;
-    throw new ApiError('BadRequest', 'the archive is broken', {}, error);
+    throw new ApiError('BadRequest', 'the image archive is corrupt and cannot be decompressed', {}, error);
   }
   return path;
 }

@@ -1,4 +1,4 @@
-/** Looks into an image archive: what kind it is, and which images it holds under which names. */
+/** Inspects an image archive to find its format and the names of the images it contains. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
@@ -6,7 +6,10 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { tryCommand } from '../../command.ts';
 
 export interface ArchivedImage {
-  /** As skopeo wants it: transport, path, and which of several. */
+  /**
+   * The image's location in skopeo syntax: transport, path and, if the archive has several images, a
+   * selector.
+   */
   source: string;
   names: string[];
 }
@@ -16,10 +19,16 @@ interface OciIndex {
 }
 
 const refNameAnnotation = 'org.opencontainers.image.ref.name';
-/** containerd's exports keep the whole name here and only the tag in the other. */
+/**
+ * Archives exported by containerd store the full image name in this annotation, and only the tag in
+ * `ref.name`.
+ */
 const imageNameAnnotation = 'io.containerd.image.name';
 
-/** `path` must be free of colons. `name`, when given, replaces the name of the only image. */
+/**
+ * Lists the images in an archive. `path` must not contain colons. If set, `name` renames the archive's only
+ * image.
+ */
 export async function archiveContents(path: string, name?: string): Promise<ArchivedImage[]> {
   const isDirectory = (await stat(path).catch(() => undefined))?.isDirectory() ?? false;
   const index = isDirectory
@@ -33,7 +42,10 @@ export async function archiveContents(path: string, name?: string): Promise<Arch
         ? ociImages(`${isDirectory ? 'oci' : 'oci-archive'}:${path}`, parse(index))
         : undefined;
   if (!images?.length)
-    throw new ApiError('BadRequest', 'this is no image archive: want docker save or an OCI layout, as a tar');
+    throw new ApiError(
+      'BadRequest',
+      'not a valid image archive: expected a tar file from "docker save" or of an OCI layout',
+    );
   return named(images, name);
 }
 
@@ -55,7 +67,10 @@ function ociImages(source: string, { manifests }: OciIndex): ArchivedImage[] {
 
 function named(images: ArchivedImage[], name: string | undefined): ArchivedImage[] {
   if (name !== undefined && images.length > 1)
-    throw new ApiError('BadRequest', `the archive holds ${images.length} images: they keep their own names`);
+    throw new ApiError(
+      'BadRequest',
+      `--name cannot be used with an archive that contains ${images.length} images`,
+    );
   return images.map(({ source, names }) => {
     const wanted = name === undefined ? names : [name];
     if (wanted.length === 0)
@@ -79,6 +94,9 @@ function parse<T>(text: string): T {
   try {
     return JSON.parse(text);
   } catch {
-    throw new ApiError('BadRequest', 'the table of contents of the archive is no JSON');
+    throw new ApiError(
+      'BadRequest',
+      'the manifest.json or index.json of the image archive is not valid JSON',
+    );
   }
 }

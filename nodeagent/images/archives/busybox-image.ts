@@ -1,6 +1,6 @@
 /**
- * Builds an image of the machine's own busybox, so that examples and tests run where no registry can be
- * reached. Give a statically linked one.
+ * Builds an image from the host's busybox binary, so that examples and tests can run without a registry. The
+ * binary must be statically linked.
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -59,6 +59,6 @@ async function makeRootfs(root: string, binary: string): Promise<void> {
   await copyFile(binary, join(root, 'bin/busybox'));
   await chmod(join(root, 'bin/busybox'), 0o755);
   const applets = (await runCommand(binary, ['--list'])).split('\n').filter(Boolean);
-  // A link called busybox would replace the binary by a link to itself.
+  // Skip the "busybox" applet: its symlink would replace the binary with a link to itself.
   for (const applet of applets) if (applet !== 'busybox') await symlink('busybox', join(root, 'bin', applet));
 }

@@ -1,4 +1,4 @@
-/** Makes an image of one layer out of a directory, as an OCI archive. */
+/** Builds a single-layer image from a directory and writes it as an OCI archive. */
 import { copyFile, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { architecture } from '../../node/machine.ts';
 export interface BuildOptions {
   /** The file to write. */
   archive: string;
-  /** What the archive calls it. */
+  /** The name of the image inside the archive. */
   name: string;
   /** umoci's flags for the image's configuration. */
   config: readonly string[];
@@ -21,7 +21,7 @@ export async function buildImage(root: string, { archive, name, config }: BuildO
     const image = ['--image', `${layout}:image`];
     await runCommand('umoci', ['init', '--layout', layout]);
     await runCommand('umoci', ['new', ...image]);
-    // Without root the files are the user's, and root's in the image all the same.
+    // With --rootless, files owned by the current user are recorded in the image as owned by root.
     const owners = process.getuid?.() === 0 ? [] : ['--rootless'];
     await runCommand('umoci', ['insert', ...owners, ...image, root, '/']);
     const platform = ['--os', 'linux', '--architecture', architecture()];

@@ -1,4 +1,4 @@
-/** An image of the node as an archive, to be carried elsewhere. */
+/** Exports an image from the node's image store as an archive. */
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
@@ -14,11 +14,14 @@ export type ArchiveFormat = 'oci-archive' | 'docker-archive';
 export interface ArchiveOrder {
   digest: string;
   format: ArchiveFormat;
-  /** What the archive calls it. */
+  /** The name of the image inside the archive. */
   name: string;
 }
 
-/** Calls `use` with the archive of a named image, which is gone afterwards. Throws ApiError NotFound. */
+/**
+ * Exports the named image to a temporary archive, calls `use` with its path and then deletes it. Throws
+ * ApiError NotFound.
+ */
 export async function exportImage(
   directory: string,
   { reference, format }: { reference: string; format: ArchiveFormat },
@@ -30,14 +33,20 @@ export async function exportImage(
   await withArchive(directory, { digest: image.digest, format, name }, use);
 }
 
-/** Calls `use` with the archive of an image that is here, which is gone afterwards. Throws ApiError Gone. */
+/**
+ * Exports the image with this digest to a temporary archive, calls `use` with its path and then deletes it.
+ * Throws ApiError Gone if the image's blobs are not stored.
+ */
 export async function withArchive(
   directory: string,
   { digest, format, name }: ArchiveOrder,
   use: (archive: string) => Promise<void>,
 ): Promise<void> {
   await access(blobPath(directory, digest)).catch(() => {
-    throw new ApiError('Gone', `the layers of image ${name} were not kept: load it again first`);
+    throw new ApiError(
+      'Gone',
+      `cannot export image ${name}: its layers are not stored on the node; load the image again first`,
+    );
   });
   await inScratch(directory, async (scratch) => {
     const layout = join(scratch, 'layout');

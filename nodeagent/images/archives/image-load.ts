@@ -1,5 +1,6 @@
 /**
- * Images out of archives: `docker save`'s, OCI archives, both compressed as well, and OCI layout directories.
+ * Loads images from `docker save` archives and OCI archives (optionally compressed), and from OCI layout
+ * directories.
  */
 import { link, mkdir, readdir, readFile, stat, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -16,14 +17,14 @@ import { type ArchivedImage, archiveContents } from './archive.ts';
 import { plainArchive } from './archive-form.ts';
 
 export interface LoadOptions {
-  /** Instead of the only image's own names. */
+  /** Overrides the image's name. Only valid for an archive with a single image. */
   name?: string;
   report?: Report;
 }
 
 /**
- * Takes in every image of an archive (docker-archive, oci-archive) or OCI layout directory, under its own
- * names, or `name` when it holds one. Throws ApiError BadRequest when it is no such archive.
+ * Loads every image in an archive (docker-archive, oci-archive) or OCI layout directory. Images keep their
+ * names, unless `name` renames the only image. Throws ApiError BadRequest if the archive is invalid.
  */
 export function loadImage(
   directory: string,
@@ -31,7 +32,7 @@ export function loadImage(
   { name, report = silentReport }: LoadOptions = {},
 ): Promise<Image[]> {
   return inScratch(directory, async (scratch) => {
-    // skopeo splits its argument at colons: it must never see the caller's path.
+    // skopeo splits its argument at colons, so pass it a symlink instead of the caller's path.
     const source = join(scratch, 'archive');
     await symlink(await plainArchive(resolve(archive), join(scratch, 'plain')), source);
     const contents = await archiveContents(source, name);
@@ -56,7 +57,10 @@ export function loadImage(
   });
 }
 
-/** Layers stay as they are: to compress them would take longer than all the rest. Gives the image's digest. */
+/**
+ * Copies an image's blobs into the store and returns its digest. Uncompressed layers stay uncompressed,
+ * because compressing them would take most of the load time.
+ */
 async function copyIn(
   directory: string,
   { source }: ArchivedImage,
@@ -70,7 +74,10 @@ async function copyIn(
   return manifests[0].digest;
 }
 
-/** What an earlier version of the image has brought is not copied again. Manifests, which skopeo writes anew, stay out. */
+/**
+ * Hard-links stored layers into the layout so that skopeo does not copy them again. Skips manifests, which
+ * skopeo rewrites.
+ */
 async function linkLayers(directory: string, layout: string): Promise<void> {
   const [from, to] = [directory, layout].map((each) => join(each, 'blobs', 'sha256')) as [string, string];
   await mkdir(to, { recursive: true });
@@ -78,7 +85,7 @@ async function linkLayers(directory: string, layout: string): Promise<void> {
   for (const hex of await readdir(from).catch(() => [])) {
     if (foreign.has(`sha256:${hex}`)) continue;
     const { size } = await stat(join(from, hex)).catch(() => ({ size: 0 }));
-    // Gone meanwhile: then it is copied.
+    // If the blob has just been deleted, linking fails and skopeo copies the blob instead.
     if (size > maxManifestBytes) await link(join(from, hex), join(to, hex)).catch(() => {});
   }
 }

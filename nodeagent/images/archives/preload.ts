@@ -1,6 +1,6 @@
 /**
- * Archives an operator put on the node before the agent: all images of a directory, for machines that reach no
- * registry. What was taken in once is not taken in again until its file changes.
+ * Preloads the image archives that an operator placed in a directory on the node, for machines without
+ * registry access. An archive is loaded again only when its file changes.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,10 +8,10 @@ import type { Logger } from '../../../lib/logger.ts';
 import { readJson, writeWhole } from '../whole-file.ts';
 import { loadImage } from './image-load.ts';
 
-/** Digests of what was preloaded, by `<file name> <size> <mtime>`. */
+/** The digests of preloaded images, keyed by the archive's `<file name> <size> <mtime>`. */
 export type Preloaded = Record<string, string[]>;
 
-/** A broken archive is told of, and passed over. */
+/** Loads the new and changed archives in `from`. An archive that fails to load is logged and skipped. */
 export async function preloadImages(directory: string, from: string, logger: Logger): Promise<void> {
   const known = await readPreloaded(directory);
   const now: Preloaded = {};
@@ -22,7 +22,7 @@ export async function preloadImages(directory: string, from: string, logger: Log
       const key = `${file} ${size} ${mtimeMs}`;
       now[key] = known[key] ?? (await loadImage(directory, path)).map(({ digest }) => digest);
     } catch (error) {
-      logger.warn({ archive: path, err: error }, 'an archive of images cannot be preloaded');
+      logger.warn({ archive: path, err: error }, 'failed to preload image archive');
     }
   }
   if (Object.keys(now).length === 0 && Object.keys(known).length === 0) return;
