@@ -1,6 +1,7 @@
 /**
- * How many tasks a job with `spec.scale` has next, and why. Pure. Between its limits the recommender decides; to none and
- * back, whether anybody connects to its services.
+ * Decides the replica count of a job that has `spec.scale`, and the reason for it. Pure functions. Between
+ * the minimum and maximum, the recommender decides from metrics. Scaling to and from zero depends on whether
+ * clients connect to the job's Services.
  */
 
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
@@ -25,14 +26,17 @@ import {
 export interface SizeQuestion {
   job: Job;
   metrics: readonly MetricSpec[];
-  /** One for each of the metrics. */
+  /** The result for each metric, in the same order as `metrics`. */
   answers: readonly (Proposal | Failure)[];
   history: History;
-  /** Since anybody was heard to connect. */
+  /** The time since a client last connected to one of the job's Services. */
   idleMs: number;
-  /** Whether a service leads to it at whose address connections can wait. */
+  /**
+   * Whether a Service with a cluster IP selects the job, so that a new connection can scale the job up from
+   * zero.
+   */
   canWake: boolean;
-  /** On the clock of the history, and on the wall. */
+  /** The current time on the monotonic clock that `history` uses. `nowMs` is the wall-clock time. */
   atMs: number;
   nowMs: number;
 }
@@ -43,7 +47,7 @@ export interface Size {
   conditions: Record<string, ScalingCondition>;
 }
 
-/** As an autoscaler has them. */
+/** Converts the targets in a job's `spec.scale` to HorizontalPodAutoscaler metric specs. */
 export function metricsOf(scale: JobScale): MetricSpec[] {
   const { perReplica = {} } = scale;
   return [
@@ -68,12 +72,12 @@ export function decideSize(question: SizeQuestion): Size {
   const { replicas, why } = decision;
   const conditions = conditionsOf(decision, question.metrics);
   const isIdle = scale.min === 0 && current === 1 && replicas === 1 && idleMs >= idleAfterMs(scale);
-  if (isIdle && canWake) return asleep(question, `nobody connected for ${scale.idleAfter}`);
+  if (isIdle && canWake) return asleep(question, `no client connected for ${scale.idleAfter}`);
   if (isIdle)
     conditions['ScalingLimited'] = condition(
       'True',
       'NobodyCouldWakeIt',
-      'it keeps a task: no service with an address leads to it, so no connection could bring one back',
+      'the job cannot scale to zero: no Service with a cluster IP selects it, so no connection could scale it up again',
     );
   const reason = why === undefined ? undefined : reasonOf(question, replicas > current);
   return { ...sized(question, { replicas, reason }), recommended: decision.recommended, conditions };
@@ -85,16 +89,17 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
 
 function withinLimits({ job, metrics, answers, history, atMs }: SizeQuestion, current: number): Decision {
   const { min, max, behavior } = job.spec.scale!;
-  // Without any, Kubernetes goes on doubling for five minutes after one metric that jumped.
+  // Always fill in the default behavior. Without one, the Kubernetes algorithm keeps doubling the replicas
+  // for five minutes after a single metric spike.
   const limits = { minReplicas: Math.max(1, min), maxReplicas: max, behavior: wholeBehavior(behavior ?? {}) };
   if (metrics.length === 0) return { replicas: current, recommended: current, conditions: {} };
   return recommend({ limits, current, answers, history, atMs });
 }
 
 function asleep(question: SizeQuestion, reason?: string): Size {
-  const message = 'it has no tasks: the next connection to its service starts one';
+  const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
-  // Whoever connects from now on is heard of anew.
+  // Clear lastDemandTime, so that the next connection sets it again and scales the job up.
   const { lastDemandTime: _answered, metrics: _old, ...left } = scale;
   return {
     scale: left,
@@ -104,23 +109,26 @@ function asleep(question: SizeQuestion, reason?: string): Size {
 }
 
 function woken(question: SizeQuestion): Size {
-  const message = 'it has just been started by a connection';
+  const message = 'a connection has just scaled the job up from zero';
   return {
-    ...sized(question, { replicas: 1, reason: 'somebody connected to its service' }),
+    ...sized(question, { replicas: 1, reason: 'a client connected to its Service' }),
     recommended: 1,
     conditions: { ScalingActive: condition('True', 'Woken', message) },
   };
 }
 
-/** Without a reason it is as it was. */
+/**
+ * Returns `status.scale` for the given replica count. If `reason` is unset and the count is unchanged, the
+ * previous reason is retained.
+ */
 function sized(
   { job, metrics, answers, nowMs }: SizeQuestion,
   { replicas, reason }: { replicas: number; reason?: string | undefined },
 ): Pick<Size, 'scale'> {
-  const { reason: before = 'it began with so many', ...known }: Partial<JobScaleStatus> =
+  const { reason: before = 'initial replica count', ...known }: Partial<JobScaleStatus> =
     job.status.scale ?? {};
   const isBound = known.replicas !== undefined && known.replicas !== replicas;
-  const why = reason ?? (isBound ? 'its limits were changed' : undefined);
+  const why = reason ?? (isBound ? 'spec.scale.min or spec.scale.max changed' : undefined);
   const current = metrics.map((metric, index) => shownMetric(metric, answers[index]));
   return {
     scale: {
@@ -148,24 +156,34 @@ function shownValue({ averageUtilization, averageValue }: MetricValue = {}): str
   return averageValue === undefined ? undefined : inDecimals(averageValue);
 }
 
-/** `19307m` is 19.3: three digits are enough for people. */
+/** Formats a quantity for display with three significant digits: `19307m` becomes `19.3`. */
 function inDecimals(quantity: string): string {
   return String(Number((Number(parseQuantity(quantity).nano) / 1e9).toPrecision(3)));
 }
 
-/** `cpu was 84%, and is to be 60%`: for more tasks, of the metric that asks for most; fewer are what all of them allow. */
+/**
+ * Explains a scaling decision, such as `cpu was 84% (target 60%)`. A scale-up names the metric that requires
+ * the most replicas. A scale-down lists every metric, because all of them must allow it.
+ */
 function reasonOf({ metrics, answers }: SizeQuestion, isMore: boolean): string {
   const told = metrics.map((metric, index) => {
     const { name, current = 'unknown', target } = shownMetric(metric, answers[index]);
-    return `${name} was ${current}, and is to be ${target}`;
+    return `${name} was ${current} (target ${target})`;
   });
   const asked = answers.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
   return isMore ? told[asked.indexOf(Math.max(...asked))]! : told.join('; ');
 }
 
-const unlimited = condition('False', 'DesiredWithinRange', 'it has as many tasks as it needs');
+const unlimited = condition(
+  'False',
+  'DesiredWithinRange',
+  'the desired replica count is within the allowed range',
+);
 
-/** In words about the job, where Kubernetes' are about the autoscaler. */
+/**
+ * Returns the job's scaling conditions. The messages refer to the job, whereas the Kubernetes messages refer
+ * to the HPA.
+ */
 function conditionsOf(
   { failure, conditions: { ScalingLimited: limited } }: Decision,
   metrics: readonly MetricSpec[],
@@ -173,8 +191,12 @@ function conditionsOf(
   const followed = metrics.map((metric) => shownMetric(metric, undefined).name).join(', ');
   const found =
     metrics.length === 0
-      ? condition('True', 'NothingToMeasure', 'it has one task, or none')
-      : condition('True', 'ValidMetricFound', `its size follows ${followed}`);
+      ? condition(
+          'True',
+          'NothingToMeasure',
+          'no metrics are configured; the job scales only between zero tasks and one',
+        )
+      : condition('True', 'ValidMetricFound', `the replica count is calculated from ${followed}`);
   return {
     ScalingActive: failure ? condition('False', failure.reason, failure.message) : found,
     ...(failure ? {} : { ScalingLimited: limited ?? unlimited }),

@@ -1,17 +1,20 @@
 /**
- * What a task tells of itself in the text format of Prometheus (also as OpenMetrics): by name, the value for each set of labels.
- * Pure. Lines that make no sense are passed over, and so are values that are no number.
+ * Parses the metrics that a task exposes in the Prometheus text format or OpenMetrics. Malformed lines and
+ * non-finite values are skipped. Pure functions.
  */
 
 export interface ToldMetric {
-  /** By their labels, as they were written. */
+  /** The value of each series, keyed by its label set exactly as written in the text. */
   series: Map<string, number>;
-  /** It only grows, and means something as a rate. */
+  /** Whether the metric is a counter. Autoscaling uses a counter's rate instead of its value. */
   isCounter: boolean;
 }
 
 const typeLine = /^#\s*TYPE\s+(\S+)\s+(\S+)/;
-/** Labels may hold anything in quotes. */
+/**
+ * Matches a sample line: name, optional labels and value. Quoted label values may contain any character,
+ * including `}`.
+ */
 const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)\s*(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?\s+(\S+)/;
 const partOfDistribution = /_(?:count|sum|bucket)$/;
 
@@ -42,7 +45,10 @@ function isCounter(name: string, types: ReadonlyMap<string, string>): boolean {
 
 const perSecond = /_per_second$/;
 
-/** Which of the told metrics is meant: `requests_per_second` is also the rate of `requests_total`. */
+/**
+ * Looks up a scraped metric by name. A name such as `requests_per_second` falls back to the counter
+ * `requests_total`.
+ */
 export function findMetric(told: ReadonlyMap<string, ToldMetric>, name: string): ToldMetric | undefined {
   return told.get(name) ?? (perSecond.test(name) ? told.get(name.replace(perSecond, '_total')) : undefined);
 }

@@ -1,11 +1,17 @@
-/** What autoscalers recommended and did lately, by key, on a clock that never jumps. Only for their windows: who has none starts one. */
+/**
+ * The recent recommendations and scaling changes of each autoscaler, by object key, with monotonic
+ * timestamps. They are needed only for stabilization windows and rate limits, so they are held in memory.
+ */
 import { type History, longestWindowMs, type Recommendation } from './limits.ts';
 
 export class Histories {
   readonly #histories = new Map<string, History>();
   readonly #writtenMs = new Map<string, number>();
 
-  /** Of one that is seen for the first time, what it has counts as recommended. */
+  /**
+   * Returns the history for `key`. A new history starts with the current replica count as its first
+   * recommendation.
+   */
   of(key: string, replicas: number, atMs: number): History {
     const known = this.#histories.get(key);
     if (known) return known;
@@ -27,7 +33,7 @@ export class Histories {
     });
   }
 
-  /** When its status was written last, by this process. */
+  /** Returns the time when this process last wrote the status of the object with this key. */
   writtenMs(key: string): number {
     return this.#writtenMs.get(key) ?? Number.NEGATIVE_INFINITY;
   }

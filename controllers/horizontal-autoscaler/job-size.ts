@@ -1,6 +1,7 @@
 /**
- * The controller of jobs with `spec.scale`: every 15 seconds, and when somebody wants to reach a job without tasks, decides
- * how many it is to have, and writes that to `status.scale`. The job controller makes and ends the tasks.
+ * The autoscaling controller for jobs that have `spec.scale`. Every 15 seconds, and when a client connects to
+ * a job that is scaled to zero, it computes the replica count and writes it to `status.scale`. The job
+ * controller creates and deletes the tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -17,13 +18,19 @@ import type { Scale } from './target.ts';
 import { ToldMetrics } from './told-metrics.ts';
 import { canWake } from './waking.ts';
 
-/** What is remembered between two looks, of all jobs. Lost with the process: then windows and idle times begin anew. */
+/**
+ * In-memory autoscaling state for all jobs. After a process restart, stabilization windows and idle timers
+ * start again.
+ */
 class Memory {
   readonly histories = new Histories();
   readonly told = new ToldMetrics();
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
-  /** How long `time`, that of the last demand, has been the same. Clocks of others do not matter. */
+  /**
+   * Returns how long `time` (the job's lastDemandTime) has been unchanged. Uses the local clock, so clock
+   * skew between nodes has no effect.
+   */
   idleMs(key: string, time: string | undefined, atMs: number): number {
     const known = this.#demands.get(key);
     if (known && known.time === time) return atMs - known.sinceMs;
@@ -115,7 +122,10 @@ function answer(job: Job, context: ReconcileContext, { told }: Memory) {
   return answerMetrics({ namespace, metrics: metricsOf(spec.scale!), behavior, scale, readPods }, context);
 }
 
-/** Throws ApiError Conflict, which is tried again, when the job has changed: somebody may want to reach it. */
+/**
+ * Writes the scale status. Throws ApiError Conflict if the job has changed, for example because a client just
+ * connected; the reconcile is then retried.
+ */
 async function write(
   job: Job,
   { scale, conditions }: Size,

@@ -1,11 +1,11 @@
 /**
- * How far towards the wanted number a workload is scaled now: stabilisation windows, rates of change, and the limits of
- * its autoscaler, as Kubernetes applies them. Pure.
+ * Limits how far a workload scales toward its desired replica count in one step. Applies stabilization
+ * windows, rate policies and the minimum and maximum in the same way as Kubernetes. Pure functions.
  */
 
 import type { ScalingBehavior, ScalingRules } from '../../api/kinds/autoscaling/scaling-rules.ts';
 
-/** Between which numbers, and how fast. */
+/** The allowed replica range and the scaling rate policies. */
 export interface ScalingLimits {
   minReplicas: number;
   maxReplicas: number;
@@ -13,15 +13,18 @@ export interface ScalingLimits {
 }
 
 export interface Recommendation {
-  /** On a clock that never jumps: a window is as long as it says. */
+  /** A monotonic timestamp, so that system clock adjustments do not change the length of a window. */
   atMs: number;
   replicas: number;
 }
 
-/** What was recommended and done lately. Lost with the process: then a window begins anew. */
+/**
+ * Recent recommendations and scaling changes. Held in memory, so stabilization windows start again after a
+ * process restart.
+ */
 export interface History {
   recommendations: readonly Recommendation[];
-  /** `replicas`: how many came (or, below 0, went). */
+  /** Recent scaling changes. Here `replicas` is the number of replicas added (negative if removed). */
   changes: readonly Recommendation[];
 }
 
@@ -33,7 +36,7 @@ interface Reason {
 export interface Limited {
   replicas: number;
   ableToScale: Reason;
-  /** Absent when nothing but the metrics decides. */
+  /** The limit that capped the replica count. Unset if no limit applied. */
   limited?: Reason;
 }
 
@@ -45,7 +48,7 @@ export interface LimitQuestion {
   atMs: number;
 }
 
-/** Of scaling down, where the spec says nothing. */
+/** The default stabilization window for scaling down. */
 const defaultWindowSeconds = 300;
 export const longestWindowMs = 3_600_000;
 
@@ -71,7 +74,8 @@ function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowM
   };
   const lowest = Math.min(...since(behavior?.scaleUp, 0));
   const highest = Math.max(...since(behavior?.scaleDown, defaultWindowSeconds));
-  // Then the most of the last minutes counts, though it has been scaled below that since.
+  // Without `behavior`, use the highest recommendation in the window, even if the workload has since been
+  // scaled below it.
   if (!behavior) return highest;
   return Math.min(Math.max(current, lowest), highest);
 }
@@ -131,7 +135,10 @@ function downLimit(question: LimitQuestion): number {
 
 type Policy = NonNullable<ScalingRules['policies']>[number];
 
-/** What each policy allows, counted from the replicas there were when its period began. */
+/**
+ * Returns the replica limit that each policy allows, relative to the replica count at the start of the
+ * policy's period.
+ */
 function limitsOf(
   { current, history, atMs: nowMs }: LimitQuestion,
   { selectPolicy, policies = [] }: ScalingRules,

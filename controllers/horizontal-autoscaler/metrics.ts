@@ -1,6 +1,6 @@
 /**
- * What each metric of an autoscaler says: asks metrics.k8s.io for what pods use, and the aggregated APIs
- * custom.metrics.k8s.io and external.metrics.k8s.io, where somebody serves them, for all else.
+ * Evaluates each metric of an autoscaler. Pod resource usage comes from metrics.k8s.io. All other metrics
+ * come from the aggregated APIs custom.metrics.k8s.io and external.metrics.k8s.io, if an adapter serves them.
  */
 import type {
   MetricIdentifier,
@@ -23,7 +23,7 @@ import { kindOf, type Scale } from './target.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'signal'>;
 
-/** What a metric is for some of the tasks, by their names. */
+/** The values of one metric, keyed by task name. Tasks without a value are omitted. */
 export type PodValues = ReadonlyMap<string, number>;
 
 export interface MetricsQuestion {
@@ -31,13 +31,13 @@ export interface MetricsQuestion {
   metrics: readonly MetricSpec[];
   behavior?: ScalingBehavior | undefined;
   scale: Scale;
-  /** Who knows metrics of type Pods; default: custom.metrics.k8s.io. */
+  /** Reads metrics of type Pods. Defaults to querying custom.metrics.k8s.io. */
   readPods?: (metric: MetricIdentifier) => Promise<PodValues>;
 }
 
 const usualTolerance = 0.1;
 
-/** One answer per metric, in their order. */
+/** Returns a replica proposal or a failure for each metric, in the order of the metrics. */
 export function answerMetrics(question: MetricsQuestion, context: Context): Promise<(Proposal | Failure)[]> {
   return Promise.all(
     question.metrics.map(async (metric) => {
@@ -54,7 +54,10 @@ export function answerMetrics(question: MetricsQuestion, context: Context): Prom
   );
 }
 
-/** Resources are known by their name in the message itself. */
+/**
+ * Returns an error prefix that names the metric. Resource metrics get no prefix, because their errors already
+ * name the resource.
+ */
 function whatFails({ pods, object, external }: MetricSpec): string {
   const { name } = (pods ?? object ?? external)?.metric ?? {};
   return name === undefined ? '' : `unable to get ${external ? 'external ' : ''}metric ${name}: `;
@@ -81,7 +84,8 @@ async function answerOf(metric: MetricSpec, answers: Answers): Promise<Proposal>
     const { current, ...found } = await answers.ofObject(source, target);
     return { ...found, status: { type, object: { ...source, current } } };
   }
-  if (!external) throw new ApiError('Invalid', `a metric of type ${type} says nothing`);
+  if (!external)
+    throw new ApiError('Invalid', `the metric has type ${type}, but does not specify a source of that type`);
   const { current, ...found } = await answers.ofExternal(external.metric, external.target);
   return { ...found, status: { type, external: { metric: external.metric, current } } };
 }
@@ -212,7 +216,10 @@ class Answers {
     return { replicas: answer.replicas, what: of.what, current };
   }
 
-  /** Of what is measured once for all pods. */
+  /**
+   * Computes the replica count from an Object or External metric, which has one total value instead of a
+   * value per pod.
+   */
   #byTotal(items: MetricValues['items'], target: MetricTarget, what: string): Found {
     if (items.length === 0) throw new ApiError('NotFound', `no metrics returned for ${what}`);
     const total = items.reduce((sum, { value }) => sum + numberOf(value), 0);
@@ -229,7 +236,10 @@ class Answers {
     return { replicas, what, current: { value: quantityOf(total) } };
   }
 
-  /** `path` is below the autoscaler's namespace. The API's newer version has the same answers in other words; adapters have one of them, or both. */
+  /**
+   * Queries custom.metrics.k8s.io. `path` is relative to the autoscaler's namespace. Tries v1beta2 and then
+   * v1beta1, because an adapter may serve either and both return the same values.
+   */
   async #custom(path: string, query: Record<string, string>): Promise<MetricValues> {
     const at = (version: string): string =>
       `custom.metrics.k8s.io/${version}/namespaces/${this.#namespace}/${path}?${new URLSearchParams(query)}`;
@@ -243,7 +253,10 @@ class Answers {
     });
   }
 
-  /** Says, in Kubernetes' words, when a metric is not found because nobody serves any. */
+  /**
+   * Runs `read` and wraps its errors with the Kubernetes messages. Reports separately the case where no
+   * adapter serves the metrics API.
+   */
   async #served(type: 'custom' | 'external', read: () => Promise<unknown>): Promise<MetricValues> {
     const group = `${type}.metrics.k8s.io`;
     try {
@@ -301,7 +314,10 @@ function selecting(
   return selector ? { [parameter]: formatLabelSelector(selector) } : {};
 }
 
-/** Throws ApiError Invalid when a container asks for nothing: then there is no share. */
+/**
+ * Returns the task's total request for a resource. Throws ApiError Invalid if a container has no request,
+ * because utilization is then undefined.
+ */
 function requestOf({ metadata, spec }: Task, resource: string, container?: string): number {
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const counted = [...spec.containers, ...sidecars].filter(
@@ -326,7 +342,7 @@ function inBinary(quantity: string): string {
   return formatQuantity({ ...parseQuantity(quantity), family: 'binary' });
 }
 
-/** More than this is nothing that anybody measured. */
+/** The upper bound for reported metric values. No real measurement exceeds it. */
 const mostShown = 1e15;
 
 function quantityOf(given: number): string {
@@ -334,7 +350,10 @@ function quantityOf(given: number): string {
   return formatQuantity({ nano: BigInt(Math.floor(amount * 1000)) * 1_000_000n, family: 'decimal' });
 }
 
-/** A name that a user wrote, as one segment of a path that the controller requests with its own permissions. */
+/**
+ * Escapes a user-supplied name as a single URL path segment. This matters because the controller sends the
+ * request with its own permissions.
+ */
 function segment(name: string): string {
   return name.replace(/[/?#%]/g, encodeURIComponent);
 }

@@ -1,9 +1,12 @@
 /**
- * How many replicas a workload should have by what each of its pods uses, as Kubernetes counts it. Pure.
+ * Computes a workload's desired replica count from per-pod usage, following the Kubernetes algorithm. Pure
+ * functions.
  *
- *   ended, or being deleted                    not counted
- *   pending, or just started and not ready     uses nothing when there should be more pods; otherwise not counted
- *   without a sample                           counts against the change: as idle when there should be more, as busy when fewer
+ * - Pods that have terminated or are being deleted are ignored.
+ * - Pods that are pending, or recently started and unready, count as idle when scaling up and are otherwise
+ *   ignored.
+ * - Pods without a sample dampen the change: they count as idle when scaling up and as busy when scaling
+ *   down.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -18,11 +21,11 @@ export interface Sample {
 export interface Measured {
   task: Task;
   sample?: Sample | undefined;
-  /** What it asks for, where the goal is a part of that. */
+  /** The pod's resource request. Set only when the target is a utilization percentage. */
   request?: number;
 }
 
-/** Percent of what pods ask for, or an amount for each. */
+/** The target: either a percentage of the pods' requests or an average value per pod. */
 export type Goal = { utilization: number } | { average: number };
 
 export interface Tolerance {
@@ -36,13 +39,19 @@ export interface UsageQuestion {
   current: number;
   tolerance: Tolerance;
   nowMs: number;
-  /** Who has just started works more than it will: only of cpu that says nothing. */
+  /**
+   * Whether the metric is CPU. CPU samples from starting pods are ignored, because startup usage is not
+   * representative.
+   */
   isCpu: boolean;
 }
 
 export interface UsageAnswer {
   replicas: number;
-  /** What is: per pod, and in percent of what they ask for. */
+  /**
+   * The current average value per pod. `utilization` is the current usage as a percentage of the pods'
+   * requests.
+   */
   average: number;
   utilization?: number;
 }
@@ -50,7 +59,7 @@ export interface UsageAnswer {
 const initialisationMs = 5 * 60_000;
 const initialReadinessMs = 30_000;
 
-/** Undefined where no pod has a sample that counts. */
+/** Returns the desired replica count and the current usage, or undefined if no pod has a usable sample. */
 export function replicasByUsage(question: UsageQuestion): UsageAnswer | undefined {
   const { goal, current, tolerance } = question;
   const { ready, unready, missing } = grouped(question);

@@ -1,10 +1,11 @@
 /**
- * How many replicas a workload gets next, and why: the one recommender of HorizontalPodAutoscalers and of jobs with
- * `spec.scale`. Pure.
+ * Recommends a workload's next replica count and explains why. HorizontalPodAutoscalers and jobs with
+ * `spec.scale` share this recommender. Pure functions.
  *
- *   each metric → a number of replicas, or why there is none → the largest → limits.ts → replicas
+ * Each metric yields a proposed replica count or a failure. The largest proposal is then limited by
+ * limits.ts.
  *
- * Invariant: fewer replicas are only asked for when every metric is known.
+ * Invariant: metrics cause a scale-down only when every metric is available.
  */
 import type { MetricStatus } from '../../api/kinds/autoscaling/metrics.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
@@ -12,25 +13,25 @@ import { type History, limitReplicas, type ScalingLimits } from './limits.ts';
 
 export interface Proposal {
   replicas: number;
-  /** `cpu resource utilization (percentage of request)` */
+  /** A description of the metric for messages, such as `cpu resource utilization (percentage of request)`. */
   what: string;
   status: MetricStatus;
 }
 
 export interface Failure {
-  /** `FailedGetResourceMetric` */
+  /** The condition reason, such as `FailedGetResourceMetric`. */
   reason: string;
   message: string;
 }
 
 export interface Question {
   limits: ScalingLimits;
-  /** How many it should have by now. */
+  /** The workload's desired replica count before this decision. */
   current: number;
-  /** One for each metric. */
+  /** The proposal or failure for each metric. */
   answers: readonly (Proposal | Failure)[];
   history: History;
-  /** On the clock of the history. */
+  /** The current time on the monotonic clock that `history` uses. */
   atMs: number;
 }
 
@@ -38,13 +39,15 @@ export type ScalingCondition = Pick<NewCondition, 'status' | 'reason' | 'message
 
 export interface Decision {
   replicas: number;
-  /** Why, for people; absent when nothing changes. */
+  /** A human-readable reason for the change. Unset if the replica count does not change. */
   why?: string;
-  /** What the metrics ask for, for the history. */
+  /**
+   * The replica count that the metrics call for, before limits are applied. It is recorded in the history.
+   */
   recommended: number;
-  /** Why the metrics say nothing. */
+  /** Set if no replica count could be computed from the metrics. */
   failure?: Failure;
-  /** In the words of Kubernetes, by type. */
+  /** The Kubernetes HPA conditions, keyed by condition type. */
   conditions: Record<string, ScalingCondition>;
 }
 
@@ -84,7 +87,7 @@ function decide({ limits, current, answers, history, atMs }: Question): Decision
     undefined,
   );
   if (!largest || (failure && largest.replicas <= current)) {
-    const known = failure ?? { reason: 'FailedGetMetrics', message: 'there are no metrics' };
+    const known = failure ?? { reason: 'FailedGetMetrics', message: 'no metrics are configured' };
     const message = `the HPA was unable to compute the replica count: ${known.message}`;
     const conditions = { AbleToScale: gotScale, ScalingActive: condition('False', known.reason, message) };
     return { replicas: current, recommended: current, failure: known, conditions };

@@ -1,6 +1,7 @@
 /**
- * The autoscaler controller: every 15 seconds, looks at the metrics of each HorizontalPodAutoscaler and scales its target.
- * What was recommended lately is in memory alone: a new leader waits a whole window before it scales down.
+ * The HorizontalPodAutoscaler controller. Every 15 seconds it evaluates each autoscaler's metrics and scales
+ * the target. Recent recommendations are held only in memory, so a new leader waits a full stabilization
+ * window before it scales down.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -29,7 +30,10 @@ import { Rivals } from './rivals.ts';
 import { kindOf, readScale, type Scale } from './target.ts';
 
 export const intervalMs = 15_000;
-/** Numbers that move all the time are written so often; whatever else changes, at once. */
+/**
+ * The minimum interval between status writes when only metric values have changed. Any other change is
+ * written immediately.
+ */
 export const metricsNewsMs = 60_000;
 
 type Status = HorizontalPodAutoscaler['status'];
@@ -99,7 +103,10 @@ interface Surroundings {
   rivals: Rivals;
 }
 
-/** Throws ApiError Conflict, which is tried again, when somebody else has scaled it meanwhile. */
+/**
+ * Scales the target and returns the new status. Throws ApiError Conflict if another client changed the target
+ * in the meantime; the reconcile is then retried.
+ */
 async function scaleTarget(
   autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,

@@ -1,6 +1,7 @@
 /**
- * Who else scales the same workload. Two that each bring it to their own number would do so for ever: all of them stop,
- * and say why. The selectors of the others are known once each has looked at its target.
+ * Detects autoscalers that target the same workload. They would override each other's replica counts forever,
+ * so all of them stop scaling and report the conflict. An autoscaler's selector is known only after it has
+ * been reconciled once.
  */
 import type { HorizontalPodAutoscaler, Job, Task } from '../../api/kinds/resources.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
@@ -12,7 +13,7 @@ import type { Scale } from './target.ts';
 export interface RivalQuestion {
   autoscaler: HorizontalPodAutoscaler;
   scale: Scale;
-  /** Whether the target is a job. */
+  /** Whether the scale target is a Gantry Job. */
   isJob: boolean;
   autoscalers: ObjectReader<HorizontalPodAutoscaler>;
   jobs: ObjectReader<Job>;
@@ -22,7 +23,9 @@ export interface RivalQuestion {
 export class Rivals {
   readonly #selectors = new Map<string, string>();
 
-  /** Why the autoscaler must leave its target alone; undefined: it is the only one. */
+  /**
+   * Returns the conflict that prevents the autoscaler from scaling its target, or undefined if there is none.
+   */
   of({ autoscaler, scale, isJob, autoscalers, jobs, tasks }: RivalQuestion): Failure | undefined {
     const { namespace = '' } = autoscaler.metadata;
     const { selector = '' } = scale.status;
@@ -30,7 +33,7 @@ export class Rivals {
     if (isJob && jobs.get({ namespace, name: scale.metadata.name })?.spec.scale)
       return {
         reason: 'TargetScalesItself',
-        message: `job ${scale.metadata.name} scales by itself (spec.scale): this autoscaler does nothing`,
+        message: `job ${scale.metadata.name} has its own autoscaling (spec.scale), so this autoscaler is inactive; remove one of the two`,
       };
     const requirements = parseLabelSelector(selector);
     const pods = tasks.list(namespace).filter(({ metadata }) => matchesLabels(requirements, metadata.labels));
@@ -56,7 +59,7 @@ export class Rivals {
   }
 }
 
-/** Versions of a group are the same kind. */
+/** Returns whether two autoscalers reference the same object, ignoring the API version. */
 function isSameTarget(one: HorizontalPodAutoscaler, other: HorizontalPodAutoscaler): boolean {
   const [left, right] = [one, other].map(({ spec: { scaleTargetRef: target } }) =>
     [target.apiVersion?.replace(/\/.*/, ''), target.kind, target.name].join(' '),

@@ -1,4 +1,7 @@
-/** What an autoscaler scales: anything that has a subresource `scale`, built in or custom. */
+/**
+ * Resolves an autoscaler's target, which can be any built-in or custom resource that has a `scale`
+ * subresource.
+ */
 
 import type { TargetReference } from '../../api/kinds/autoscaling/metrics.ts';
 import { apiVersionOf } from '../../api/kinds/names.ts';
@@ -8,14 +11,17 @@ import type { KubeObject, ObjectMeta } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { customResources } from '../custom-resources.ts';
 
-/** autoscaling/v1 Scale. */
+/** The autoscaling/v1 Scale object, as served by the `scale` subresource. */
 export interface Scale {
   metadata: ObjectMeta;
   spec: { replicas?: number };
   status: { replicas: number; selector?: string };
 }
 
-/** The kind that a reference names, by its group: any version will do. Throws ApiError NotFound. */
+/**
+ * Returns the resource for a reference's group and kind, ignoring the version. Throws ApiError NotFound if
+ * there is none.
+ */
 export function kindOf(
   { apiVersion = 'v1', kind }: TargetReference,
   { cache }: Pick<ReconcileContext, 'cache'>,

@@ -1,7 +1,7 @@
 /**
- * Metrics that the tasks of a job tell themselves, asked for through the API server, which leads to the port of a task on
- * whichever node it is. Of counters the last values are remembered, and their rate is what counts. A metric is the sum over
- * its labels; a task whose sum is below 0, or no number, has told nothing.
+ * Scrapes the metrics that a job's tasks expose, through the API server's proxy, which reaches a task's port
+ * on any node. For counters, the previous values are stored and the rate is used. A metric's value is the sum
+ * over all its series. A task whose sum is negative or not finite counts as having no value.
  */
 
 import type { MetricIdentifier } from '../../api/kinds/autoscaling/metrics.ts';
@@ -23,7 +23,7 @@ type Series = ToldMetric['series'];
 interface Reading {
   series: Series;
   atMs: number;
-  /** In a second; undefined until it was read twice. */
+  /** The increase per second. Undefined until the counter has been scraped twice. */
   rate?: number;
 }
 
@@ -35,14 +35,17 @@ interface Round {
 const timeoutMs = 5_000;
 const maxBytes = 4 << 20;
 const askedAtOnce = 16;
-/** Over less than this a rate says little. */
+/** The shortest interval over which a rate is computed. Shorter intervals are too noisy. */
 const leastPeriodMs = 5_000;
 
 export class ToldMetrics {
-  /** By job, then by task and metric. */
+  /** The last counter readings, keyed by job and then by task uid and metric name. */
   readonly #counters = new Map<string, Map<string, Reading>>();
 
-  /** Asks each task once, when the first metric is read. */
+  /**
+   * Returns a function that reads a metric for all tasks. Each task is scraped only once, when the first
+   * metric is read.
+   */
   reader(round: Round, context: Context): (metric: MetricIdentifier) => Promise<PodValues> {
     let answers: Promise<Answers> | undefined;
     return async ({ name }) => {
@@ -55,7 +58,7 @@ export class ToldMetrics {
     this.#counters.delete(key);
   }
 
-  /** Throws ApiError NotFound when no task tells it. */
+  /** Returns a metric's value for each task. Throws ApiError NotFound if no task has a usable value. */
   #valuesOf(
     name: string,
     { told, failure, asked }: Answers & { asked: readonly Task[] },
@@ -66,7 +69,7 @@ export class ToldMetrics {
     const uids = new Set(asked.map(({ metadata }) => metadata.uid));
     const readings = new Map([...before].filter(([id]) => uids.has(id.split(' ', 1)[0])));
     const values = new Map<string, number>();
-    let missing = 'no task tells it';
+    let missing = 'no task exposes this metric';
     for (const [task, metrics] of told) {
       const metric = findMetric(metrics, name);
       if (!metric) continue;
@@ -74,9 +77,9 @@ export class ToldMetrics {
       const reading = metric.isCounter ? nextReading(before.get(id), metric.series, atMs) : undefined;
       if (reading) readings.set(id, reading);
       const value = reading ? reading.rate : sumOf([...metric.series.values()]);
-      if (value === undefined) missing = 'its rate is known when it has been read twice';
+      if (value === undefined) missing = 'the rate is not available until the counter has been scraped twice';
       else if (value >= 0 && Number.isFinite(value)) values.set(task.metadata.name, value);
-      else missing = `${task.metadata.name} says that it is ${value}`;
+      else missing = `task ${task.metadata.name} reports the invalid value ${value}`;
     }
     this.#counters.set(key, readings);
     if (values.size > 0) return values;
@@ -85,8 +88,9 @@ export class ToldMetrics {
 }
 
 /**
- * Each series counts by itself, as in Prometheus: one that fell began anew, and of one that comes or goes nobody knows how
- * much it grew. In their sum either would look like a burst of all that was ever counted.
+ * Computes a counter's rate series by series, as Prometheus does. A series that decreased was reset, and a
+ * series that appeared or disappeared is skipped because its increase is unknown. Computing the rate from the
+ * sum would turn either case into a false spike.
  */
 function nextReading(before: Reading | undefined, series: Series, atMs: number): Reading {
   if (!before) return { series, atMs };
@@ -104,7 +108,7 @@ const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each)
 
 interface Answers {
   told: ReadonlyMap<Task, ReadonlyMap<string, ToldMetric>>;
-  /** Why one of the tasks said nothing. */
+  /** The error from one of the tasks that could not be scraped. */
   failure?: string;
 }
 
@@ -120,7 +124,7 @@ async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answ
         told.set(task, parseExposition(await ask(task, metrics, context)));
       } catch (error) {
         context.signal.throwIfAborted();
-        failure = `${task.metadata.name} does not answer: ${firstWords(messageOf(error))}`;
+        failure = `failed to scrape task ${task.metadata.name}: ${firstWords(messageOf(error))}`;
       }
     }
   };
@@ -128,7 +132,10 @@ async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answ
   return { told, ...(failure === undefined ? {} : { failure }) };
 }
 
-/** What a task answers in place of metrics may be a whole page of HTML, and this goes into a condition. */
+/**
+ * Shortens an error to its first line for use in a condition. A task may respond with a whole HTML page
+ * instead of metrics.
+ */
 function firstWords(text: string): string {
   const lines = text.replace(/<[^>]*>/g, '').split('\n');
   return (lines.find((line) => line.trim() !== '') ?? '').trim().slice(0, 200);
@@ -141,7 +148,7 @@ async function ask(
 ): Promise<string> {
   const life = new LinkedAbort(signal);
   const timer = clock.after(timeoutMs, () =>
-    life.abort(new ApiError('Timeout', `no answer in ${timeoutMs / 1000}s`)),
+    life.abort(new ApiError('Timeout', `no response within ${timeoutMs / 1000}s`)),
   );
   try {
     const at = `${objectPath(Task, { namespace, name: `${name}:${port}` }, 'proxy')}${path}`;

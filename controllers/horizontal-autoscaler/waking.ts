@@ -1,6 +1,7 @@
 /**
- * Tells the agents which services lead to jobs that may have no tasks: an annotation of the service names them, and an
- * agent holds connections to its address until a task is there (nodeagent/network/waker.ts).
+ * Annotates each Service with the names of the jobs that it selects and that can scale to zero. Node agents
+ * read the annotation and hold connections to the Service's address until a task is available (see
+ * nodeagent/network/waker.ts).
  */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';
@@ -28,7 +29,10 @@ export const wakingController = controller(Service)
     );
   });
 
-/** No other job is ever named: its changes must not cost a look at every service of its namespace. */
+/**
+ * Maps a job to the Services to reconcile. Jobs that cannot scale to zero never appear in the annotation, so
+ * their changes do not enqueue every Service in the namespace.
+ */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!mayBeAsleep(job)) return [];
   return caches.cache(Service).list(job.metadata.namespace).map(keyOf);
@@ -38,12 +42,15 @@ function mayBeAsleep({ spec }: Job): boolean {
   return spec.scale?.min === 0;
 }
 
-/** Whether connections to the address of the service lead to tasks of the job. */
+/**
+ * Returns whether the Service has a cluster IP and selects the job's tasks, so that a connection can scale
+ * the job up from zero.
+ */
 export function canWake(service: Service, job: Job): boolean {
   return (service.spec.clusterIP ?? 'None') !== 'None' && leadsTo(service, job);
 }
 
-/** Whether tasks of the job are endpoints of the service. */
+/** Returns whether the Service's selector matches the job's tasks. */
 export function leadsTo({ spec }: Service, { metadata, spec: { template } }: Job): boolean {
   const { selector = {}, type } = spec;
   if (type === 'ExternalName' || Object.keys(selector).length === 0) return false;

@@ -1,8 +1,9 @@
 /**
- * Carries out what `decideJob` decided: the writes of the job controller, all but the status.
+ * Executes the actions that `decideJob` returns. This covers all writes of the job controller except the
+ * regular status update.
  *
- * Invariant: each write stands on its own and may be the last one. Names are deterministic, so a create
- * that happened before shows as AlreadyExists; deletions name the uid they mean.
+ * Invariant: the controller can safely stop after any write. Task names are deterministic, so a repeated
+ * create fails with AlreadyExists, and deletes have a uid precondition.
  */
 import { Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -23,12 +24,15 @@ export interface ActContext {
 }
 
 const deletesAtOnce = 16;
-/** Creates grow from one to this many in a transaction, so that a quota or a bad template costs one call, not thousands. */
+/**
+ * The maximum number of tasks created in one transaction. Batches start at one and double, so that an
+ * exceeded quota or an invalid template fails after one request instead of thousands.
+ */
 const createsAtOnce = 100;
 
 /**
- * Does all deletions, then all creations. Gives the job as it is then: some new tasks come with its status. Throws the
- * first error after the calls under way have ended.
+ * Performs all deletions, then all creations. Returns the latest version of the job, because creating
+ * AtMostOnce tasks also writes its status. Throws the first error after in-flight requests have finished.
  */
 export async function act(job: Job, { actions, status }: JobDecision, context: ActContext): Promise<Job> {
   const deletions = actions.filter((action) => action.type === 'delete');
@@ -42,7 +46,10 @@ export async function act(job: Job, { actions, status }: JobDecision, context: A
   return written ?? job;
 }
 
-/** Gives the indexes of those that have changed meanwhile, and stay. */
+/**
+ * Deletes tasks in batches. Returns the indexes of tasks that were not deleted because they changed in the
+ * meantime.
+ */
 async function deleteTasks(
   job: Job,
   deletions: readonly DeleteTask[],
@@ -71,7 +78,7 @@ async function deleteTasks(
 async function revert(job: Job, { template }: RevertTemplate, { client, events }: ActContext): Promise<void> {
   await ignoringChanges(async () => {
     await client.update(Job, { ...job, spec: { ...job.spec, template } });
-    const message = 'the update made no step forward: went back to the template that last worked';
+    const message = 'the update exceeded its progress deadline; rolled back to the last working template';
     events.record(job, { type: 'Warning', reason: 'Reverted', message });
   });
 }
@@ -84,7 +91,7 @@ async function deleteTask(
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // A lost task that has just been heard again is not lost.
+    // The resourceVersion precondition spares a lost task whose node has just reported its status again.
     ...(reason === 'Lost' && resourceVersion !== undefined ? { resourceVersion } : {}),
   };
   try {
@@ -93,7 +100,7 @@ async function deleteTask(
     return 'deleted';
   } catch (error) {
     if (hasReason(error, 'NotFound')) return 'gone';
-    // Its event brings the job back here.
+    // The task changed, and its watch event triggers another reconcile of the job.
     if (hasReason(error, 'Conflict')) return 'changed';
     throw error;
   }
@@ -101,11 +108,11 @@ async function deleteTask(
 
 interface Creations {
   creations: readonly CreateTask[];
-  /** What the job is to have then. */
+  /** The job status to write together with the new tasks (runPolicy AtMostOnce only). */
   status: Job['status'];
 }
 
-/** Gives the job if it was written. */
+/** Creates the tasks. Returns the updated job if its status was written along with them. */
 async function createTasks(
   job: Job,
   { creations, status }: Creations,
@@ -126,7 +133,7 @@ async function createTasks(
       done.push(...(await createBatch(job, creations.slice(from, from + size), context.client)));
     return undefined;
   } catch (error) {
-    // A job that has changed is decided again.
+    // A conflict needs no event: the job has changed and will be reconciled again.
     if (!hasReason(error, 'Conflict'))
       context.events.record(job, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
     throw error;
@@ -137,9 +144,10 @@ async function createTasks(
 }
 
 /**
- * With runPolicy AtMostOnce: the tasks come with the status that counts their attempts, or not at all. That fails when the
- * job was written since it was decided, so no request that was held up makes a task beside a later one. What does not
- * fit into one transaction is left to the next turn.
+ * Creates tasks for runPolicy AtMostOnce, in the same transaction as the job status that records their
+ * attempt numbers. The transaction fails if the job has changed since the decision, so a delayed request
+ * cannot create a duplicate of a later task. Tasks that do not fit in one transaction are left for the next
+ * reconcile.
  */
 async function createReserved(
   job: Job,
@@ -162,7 +170,7 @@ async function createReserved(
   }
 }
 
-/** Gives those that were not there yet. */
+/** Creates a batch of tasks and returns the ones that did not already exist. */
 async function createBatch(
   job: Job,
   batch: readonly CreateTask[],
@@ -177,7 +185,8 @@ async function createBatch(
       if (!hasReason(error, 'AlreadyExists', 'Forbidden', 'RequestEntityTooLarge')) throw error;
     }
   }
-  // One alone, or somebody was faster with one of many, a quota has no room for all, or they are too large together.
+  // Create the tasks individually. Either the batch has one task, or the transaction failed because a task
+  // already exists, the quota does not cover all of them, or the request is too large.
   const created: CreateTask[] = [];
   await allOrFirstError(
     batch.map(async (action) => {
@@ -191,7 +200,7 @@ function creationOf(job: Job, action: CreateTask): Write {
   return { verb: 'create', resource: Task as Resource<KubeObject>, draft: draftOf(job, action) };
 }
 
-/** False when an earlier run of this controller made the task already. */
+/** Creates one task. Returns false if an earlier reconcile already created it. */
 async function createTask(job: Job, action: CreateTask, client: Client): Promise<boolean> {
   try {
     await client.create(Task, draftOf(job, action));
@@ -202,10 +211,13 @@ async function createTask(job: Job, action: CreateTask, client: Client): Promise
   const name = taskName(job, action.index, action.attempt);
   const existing = await client.get(Task, { namespace: job.metadata.namespace, name });
   if (controllerOf(existing)?.uid === job.metadata.uid) return false;
-  throw new ApiError('AlreadyExists', `task ${name} exists and belongs to somebody else`);
+  throw new ApiError('AlreadyExists', `task ${name} already exists and is not owned by this job`);
 }
 
-/** `resource`: which kind of job it is. */
+/**
+ * Deletes a job unless it has changed since it was read. `resource` selects the kind: Gantry Job or batch/v1
+ * Job.
+ */
 export async function deleteJob<T extends KubeObject>(
   { metadata }: T,
   client: Client,
@@ -214,7 +226,7 @@ export async function deleteJob<T extends KubeObject>(
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // A TTL that has just been raised counts.
+    // The resourceVersion precondition prevents the deletion if the job's TTL has just been increased.
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   };
   try {
@@ -230,7 +242,10 @@ export function draftOf(job: Job, action: CreateTask): Draft<Task> {
   return taskDraft(before ?? jobFor(job, action.index), action);
 }
 
-/** Waits for all, so that nothing goes on behind the caller's back, then throws the first error. */
+/**
+ * Waits for all promises to settle, so that no request is still in flight when the caller continues, then
+ * throws the first error.
+ */
 async function allOrFirstError(work: readonly Promise<void>[]): Promise<void> {
   const results = await Promise.allSettled(work);
   for (const result of results) if (result.status === 'rejected') throw result.reason;

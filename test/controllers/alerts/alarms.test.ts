@@ -225,5 +225,7 @@ test('a cron job whose time has passed while nobody could start it says so', asy
   await world.startControllers();
   await world.passes(60);
   expect(world.titles).toEqual(['cron job default/report late']);
-  expect(world.messages[0]?.text).toContain('the job of 2030-01-01T01:00:00Z was not started within 60 s');
+  expect(world.messages[0]?.text).toContain(
+    'skipped the job scheduled for 2030-01-01T01:00:00Z: it was not started within 60 s',
+  );
 });

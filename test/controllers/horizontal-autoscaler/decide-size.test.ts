@@ -90,7 +90,7 @@ describe('a job that scales', () => {
     const demanded = { ...asleep, lastDemandTime: '2030-01-01T01:00:00Z' };
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: demanded })).scale).toMatchObject({
       replicas: 1,
-      reason: 'somebody connected to its service',
+      reason: 'a client connected to its Service',
     });
   });
 
@@ -98,7 +98,7 @@ describe('a job that scales', () => {
     const scale = { replicas: 0, reason: 'nobody connected for 5m' };
     expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { answers: [asks(2)] }).scale).toMatchObject({
       replicas: 2,
-      reason: 'its limits were changed',
+      reason: 'spec.scale.min or spec.scale.max changed',
     });
   });
 

@@ -62,11 +62,17 @@ async function valuesOf(name: string, answers: readonly string[]): Promise<unkno
   return seen;
 }
 
-const readOnce = 'its rate is known when it has been read twice';
+const readOnce = 'the rate is not available until the counter has been scraped twice';
 
 test('a counter counts as a rate, also when it began anew', async () => {
   const answers = [100, 250, 10, 'NaN', 25].map((value) => `requests_total ${value}`);
-  expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 15, 1, 'no task tells it', 0.75]);
+  expect(await valuesOf('requests_per_second', answers)).toEqual([
+    readOnce,
+    15,
+    1,
+    'no task exposes this metric',
+    0.75,
+  ]);
 });
 
 test('a series of a counter that vanishes, returns or begins anew is no burst of requests', async () => {
