@@ -5,20 +5,26 @@ import { ApiError } from '../api/meta/api-error.ts';
 import { messageOf } from '../lib/errors.ts';
 
 export interface ApiServerOptions {
-  /** '' returns to the default policy. */
+  /** The path of the audit policy file. An empty string restores the default policy. */
   auditPolicyFile?: string;
-  /** Without the dashes: `namespace-storage-limit=2Gi`. '' removes the earlier ones. */
+  /**
+   * Extra API server flags without the leading dashes, such as `namespace-storage-limit=2Gi`. An empty string
+   * clears the saved flags.
+   */
   apiserverFlag?: string[];
 }
 
-/** As the record of a cluster or a machine remembers them. */
+/** The API server options as saved in the state file of a local cluster or a machine. */
 export interface ApiServerSettings {
-  /** Absolute. */
+  /** The absolute path of the audit policy file. */
   auditPolicyFile?: string | undefined;
   apiServerFlags?: string[] | undefined;
 }
 
-/** A setting that the options do not mention stays as it was. */
+/**
+ * Merges the command-line options into the saved settings. A setting that the options omit keeps its saved
+ * value.
+ */
 export function planApiServer(options: ApiServerOptions, known: ApiServerSettings = {}): ApiServerSettings {
   const file = options.auditPolicyFile ?? known.auditPolicyFile;
   const flags = options.apiserverFlag?.filter((flag) => flag !== '') ?? known.apiServerFlags;
@@ -35,7 +41,10 @@ export function apiServerSettingsArgs({ auditPolicyFile, apiServerFlags = [] }: 
   ];
 }
 
-/** Rejects what the API server would not start with, before the running one is stopped. Throws ApiError BadRequest. */
+/**
+ * Validates the settings before the running API server is stopped. Throws ApiError BadRequest if the API
+ * server could not start with them.
+ */
 export async function checkApiServerSettings({
   auditPolicyFile,
   apiServerFlags,
@@ -44,7 +53,8 @@ export async function checkApiServerSettings({
   if (apiServerFlags !== undefined) await checkFlags(apiServerFlags);
 }
 
-// Both load the server's code on demand: it would slow down every other command.
+// The two checks below import the API server's code lazily, because a static import would slow down every
+// other command.
 
 async function checkAuditPolicy(file: string): Promise<void> {
   const content = await readFile(file, 'utf8').catch((error: unknown) => {

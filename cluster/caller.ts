@@ -9,11 +9,11 @@ export interface Caller {
   env: Readonly<Record<string, string | undefined>>;
   /** Aborts on Ctrl-C. */
   signal: AbortSignal;
-  /** The first one is written to. */
+  /** The paths of the user's kubeconfig files. Commands write to the first file. */
   kubeconfigFiles: readonly string[];
 }
 
-/** The user's home directory, and $GANTRY_HOME if it is set. */
+/** Returns the user's home directory, and $GANTRY_HOME if it is set. */
 export function homesOf({ env }: Caller): { home: string; gantryHome?: string } {
   const gantryHome = env['GANTRY_HOME'];
   return { home: homedir(), ...(gantryHome ? { gantryHome } : {}) };

@@ -26,10 +26,15 @@ import { parseRanges } from '../lib/ip-address.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 
-/** A local cluster's certificates are made anew long before they end: whenever an address changes, or with the cluster. */
+/**
+ * The validity period of certificates. In practice, a local cluster's certificates are reissued much sooner:
+ * when an address changes or the cluster is recreated.
+ */
 export const validityDays = 5 * 365;
 
-/** user name and group of every client, as the API server's authorization table knows them. */
+/**
+ * The user name and group of each control plane client, as the API server's authorization rules expect them.
+ */
 export const controlPlaneClients = [
   { file: 'admin', commonName: 'gantry-admin', organization: 'system:masters' },
   { file: 'controllers', commonName: 'system:gantry-controllers', organization: 'system:gantry' },
@@ -37,14 +42,17 @@ export const controlPlaneClients = [
 ] as const;
 
 export interface ServerNames {
-  /** The cluster's name, which names inside it end with. */
+  /** The cluster name, which is the suffix of in-cluster DNS names. */
   cell: string;
-  /** Names and addresses under which it is reached. */
+  /** The host names and IP addresses at which clients reach the API server. */
   hosts: readonly string[];
   serviceRange?: string | undefined;
 }
 
-/** What the API server's --pki-dir has beside the authority. */
+/**
+ * Creates the files that the API server needs in --pki-dir besides the CA: its serving and client
+ * certificates, and the token signing key.
+ */
 export async function ensureServerCertificates(
   pki: string,
   authority: KeyPair,
@@ -67,7 +75,10 @@ export async function ensureServerCertificates(
   await ensureTokenKey(join(pki, 'sa.key'));
 }
 
-/** A key of its own: whoever gets the server's TLS key cannot make tokens, and a new certificate ends none. */
+/**
+ * Creates the service account signing key if it is missing. The key is separate from the TLS key, so a leaked
+ * TLS key cannot forge tokens and a new certificate does not invalidate tokens.
+ */
 async function ensureTokenKey(file: string): Promise<void> {
   if (!existsSync(file)) await writeFile(file, createTokenKey(), { mode: 0o600 });
 }
@@ -81,8 +92,9 @@ export async function ensureAuthority(pki: string): Promise<KeyPair> {
 }
 
 /**
- * `<base>.request.json` remembers what the certificate was made for, so that a changed address makes a new one. So do its age,
- * another CA, and a key that is not its own, as when the machine lost power between the two files.
+ * Returns the key pair at `base`, and issues a new one if needed. `<base>.request.json` stores the request,
+ * so a changed address causes a reissue. The certificate is also reissued if it is due for renewal, was
+ * signed by another CA, or does not match its key (for example after a power loss between the two writes).
  */
 export async function ensureKeyPair(
   authority: KeyPair,
@@ -115,7 +127,7 @@ export async function readKeyPair(base: string): Promise<KeyPair> {
 }
 
 async function writeKeyPair(base: string, { certPem, keyPem }: KeyPair): Promise<void> {
-  // Processes that run read them at any time.
+  // Replace each file atomically, because running components may read it at any time.
   await replaceFile(`${base}.key`, keyPem, 0o600);
   await replaceFile(`${base}.crt`, certPem, 0o644);
 }

@@ -1,16 +1,22 @@
-/** How local clusters are called: by the user (`--name`), on their machine, and in kubeconfigs. */
+/** Derives a local cluster's directory, machine-wide name and kubeconfig context from its `--name`. */
 import { createHash } from 'node:crypto';
 import { join, resolve } from 'node:path';
 
-/** Of `gantry up` without a name. */
+/** The cluster name that `gantry up` uses without `--name`. */
 export const defaultClusterName = 'dev';
 
 export interface ClusterNames {
-  /** Where the cluster keeps everything. */
+  /** The directory that holds all of the cluster's state. */
   directory: string;
-  /** Its name on this machine, where clusters of other homes may be called the same: `<name>-<digest of the directory>`. */
+  /**
+   * A name that is unique on this machine, even if another $GANTRY_HOME has a cluster of the same name:
+   * `<name>-<digest of the directory>`.
+   */
   machineName: string;
-  /** Its context in kubeconfigs: `gantry-<name>`, or `gantry-<machineName>` when it is not in the default home. */
+  /**
+   * The kubeconfig context name: `gantry-<name>`, or `gantry-<machineName>` if the cluster is not under
+   * ~/.gantry.
+   */
   contextName: string;
 }
 
@@ -28,7 +34,10 @@ export function clusterNames(
   };
 }
 
-/** What `up` and `down` need after them to mean this local cluster. */
+/**
+ * Returns the ` --name NAME` suffix for a suggested `gantry up` or `gantry down` command, or an empty string
+ * for the default cluster.
+ */
 export function clusterNameWords(name: string): string {
   return name === defaultClusterName ? '' : ` --name ${name}`;
 }

@@ -1,6 +1,6 @@
 /**
- * The logs of a local cluster's parts, kept from filling the disk: a part writes to one open file for as long as it
- * lives, so what is there is copied away and the file is emptied. Lines written in between may be lost.
+ * Rotates component logs so that they do not fill the disk. A component keeps its log file open, so the file
+ * is copied and then truncated. Lines written between the two steps may be lost.
  */
 import { copyFile, stat, truncate } from 'node:fs/promises';
 import type { Clock } from '../lib/clock.ts';
@@ -10,7 +10,7 @@ import { Loop } from '../lib/loop.ts';
 export const maxLogBytes = 32 * 1024 * 1024;
 const checkEveryMs = 60_000;
 
-/** Looks at these files once a minute. */
+/** Returns a loop that checks the log files once a minute and rotates those that are too large. */
 export function boundLogs(
   files: () => readonly string[],
   { clock, logger }: { clock: Clock; logger: Logger },
@@ -26,7 +26,10 @@ export function boundLogs(
   });
 }
 
-/** A file larger than `maxBytes` becomes `<file>.1`, in the place of the one before. */
+/**
+ * If the file is larger than `maxBytes`, copies it to `<file>.1` (overwriting the previous copy) and
+ * truncates it.
+ */
 export async function boundLog(file: string, maxBytes: number): Promise<void> {
   const size = await stat(file).then(
     (found) => found.size,
@@ -34,9 +37,9 @@ export async function boundLog(file: string, maxBytes: number): Promise<void> {
   );
   if (size <= maxBytes) return;
   await copyFile(file, `${file}.1`).catch((error: NodeJS.ErrnoException) => {
-    // On a full disk, the space is worth more than the old lines.
+    // If the disk is full, truncate anyway: freeing space matters more than keeping old lines.
     if (error.code !== 'ENOSPC') throw error;
   });
-  // Writers append: they go on at the new end.
+  // Components open their logs in append mode, so they continue at the start of the truncated file.
   await truncate(file);
 }

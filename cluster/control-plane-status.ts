@@ -1,6 +1,6 @@
 /**
- * How the control plane of any cluster is doing, as the API tells it: each API server and etcd member, who leads, whose leases have run out, which builds
- * run, and what the API server warns of.
+ * Reports control plane health from the API: each API server and etcd member, the elected leaders, expired
+ * leases, running versions, and API server warnings.
  */
 
 import {
@@ -26,14 +26,14 @@ const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 interface Row {
   part: string;
   isWell: boolean;
-  /** Shown as a warning; the exit code stays 0. */
+  /** Whether the row is shown as a warning. A warning does not change the exit code. */
   isAtRisk?: boolean;
   words: string;
 }
 
-/** Prints a row for each part and each warning; gives whether all is well. */
+/** Prints a row for each component and each warning. Returns whether all components are healthy. */
 export async function showControlPlane(client: Client, clock: Clock, output: Output): Promise<boolean> {
-  // Without a quorum each of these takes seconds to fail.
+  // Run the requests in parallel, because without an etcd quorum each takes seconds to fail.
   const [general, servers, warnings] = await Promise.all([
     generalRows(client, clock),
     serverRows(client),
@@ -70,7 +70,7 @@ async function serverRows(client: Client): Promise<Row[]> {
   } catch (error) {
     // Only administrators get the report, and API servers of earlier versions have none.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
-    const words = `cannot be examined: run 'gantry server' on each server; ${recoveryAdvice}`;
+    const words = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
     return [{ part: 'etcd', isWell: false, words }];
   }
 }
@@ -101,7 +101,8 @@ function quorumRow(members: readonly MemberReport[]): Row {
   const healthy = voters.filter(({ problem }) => problem === undefined).length;
   const spare = healthy - (Math.floor(voters.length / 2) + 1);
   const [part, count] = ['etcd quorum', `${healthy} of ${voters.length} voting members healthy`];
-  if (spare < 0) return { part, isWell: false, words: `lost, ${count}: start the others; ${recoveryAdvice}` };
+  if (spare < 0)
+    return { part, isWell: false, words: `lost, ${count}: start the other members; ${recoveryAdvice}` };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
   // A single server never tolerates a failure, so it gets no warning.
@@ -119,7 +120,8 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
     ...elected,
     ...items.map(({ metadata }) => metadata.name).filter((name) => name.startsWith('gantry-scheduler-')),
   ]);
-  // Few clusters have one, and who has used it for a while need not miss it.
+  // The Mesos master is optional, so list it only while its lease is held. A stale lease is not reported as a
+  // failure.
   const mesos = items.find(
     ({ metadata, spec }) => metadata.name === masterLease.name && isLeaseHeld(spec, nowMs),
   );
@@ -132,9 +134,9 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
       leaseDurationSeconds = 15,
     } = items.find(({ metadata }) => metadata.name === name)?.spec ?? {};
     const silentSeconds = Math.max(0, Math.round((nowMs - Date.parse(renewTime)) / 1000));
-    if (!holderIdentity) return { part, isWell: false, words: 'nobody leads' };
+    if (!holderIdentity) return { part, isWell: false, words: 'no leader elected' };
     const isWell = silentSeconds <= leaseDurationSeconds;
-    const since = isWell ? '' : `, not heard for ${silentSeconds} s`;
+    const since = isWell ? '' : `, lease not renewed for ${silentSeconds} s`;
     return { part, isWell, words: `led by ${holderIdentity}${since}` };
   });
 }
@@ -147,7 +149,7 @@ async function nodes(client: Client): Promise<Row> {
   return { part: 'nodes', isWell: ready === items.length, words };
 }
 
-/** What somebody should see to: lines of /readyz that begin with `[!]`. */
+/** Returns the API server's warnings, which are the lines of /readyz that begin with `[!]`. */
 async function warningsOf(client: Client): Promise<string[]> {
   let text = '';
   for await (const chunk of client.stream('/readyz?verbose')) text += chunk.toString();

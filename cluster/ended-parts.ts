@@ -1,4 +1,4 @@
-/** The end of what a supervisor has started, and of itself. Containers run on. */
+/** Stops a supervisor and the components that it started. Containers keep running. */
 import type { Clock } from '../lib/clock.ts';
 import { terminate } from './host/process-identity.ts';
 import type { SupervisedHome } from './part.ts';
@@ -6,10 +6,13 @@ import { readParts } from './supervisor.ts';
 
 const graceMs = 5000;
 
-/** The supervisor first, so that it starts nothing again; then the parts, last started first ended. Says how many. */
+/**
+ * Stops the supervisor first, so that it restarts nothing, then the node agents, then the other components in
+ * reverse start order. Returns a summary such as "5 processes".
+ */
 export async function endParts(home: Pick<SupervisedHome, 'partsFile'>, clock: Clock): Promise<string> {
   const { supervisor, parts } = await readParts(home);
-  // One that ends with its parts has stopped watching them already.
+  // If this process is the supervisor, it has already stopped monitoring the components.
   if (supervisor && supervisor.pid !== process.pid) await terminate(supervisor, graceMs, clock);
   const running = Object.entries((await readParts(home)).parts);
   const isAgent = ([name]: [string, unknown]): boolean => name.startsWith('node-');

@@ -8,7 +8,10 @@ import { renewAdmin as renewAdminIn } from './renew-admin.ts';
 export { finishCaRotation, rotateCa } from './rotate-ca.ts';
 export { rotateTokenKeys } from './rotate-token-keys.ts';
 
-/** Acts on this server. On other machines, or with `--name` or `--context`, acts on a local cluster. */
+/**
+ * Renews the administrator certificate of this server. If this machine is not a server, or `--name` or
+ * `--context` is set, renews that of a local cluster.
+ */
 export function renewAdmin(flags: DirectoryFlags & ClusterChoice, caller: Caller): Promise<number> {
   const isLocal = flags.name !== undefined || flags.context !== undefined;
   const machine = isLocal ? undefined : homeOfFlags(flags);

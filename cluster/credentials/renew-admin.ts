@@ -1,6 +1,7 @@
 /**
- * `gantry certificate renew-admin`: a new administrator certificate, signed with the CA files of this server or local cluster.
- * It needs no API server and no valid credential, so it also works after the last one was revoked.
+ * Implements `gantry certificate renew-admin`, which signs a new administrator certificate with the CA files
+ * of this server or local cluster. It needs no API server and no valid credential, so it also works after the
+ * last credential was revoked.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,12 +15,15 @@ import { type ClusterHome, readRecord } from '../local/cluster-home.ts';
 import type { Output } from '../output.ts';
 
 export interface AdminPlaces {
-  /** Absent when the user chose a local cluster. */
+  /** The state directory of this machine. Undefined if the user selected a local cluster. */
   machine: MachineHome | undefined;
   local: () => Promise<ClusterHome>;
 }
 
-/** Throws ApiError NotFound on a machine that has no CA. */
+/**
+ * Issues a new administrator certificate and updates the kubeconfigs. Throws ApiError NotFound on a machine
+ * that has no CA.
+ */
 export async function renewAdmin(places: AdminPlaces, output: Output): Promise<number> {
   const files =
     (places.machine && (await renewOnServer(places.machine))) ?? (await renewLocal(await places.local()));
@@ -51,12 +55,18 @@ async function renewLocal(home: ClusterHome): Promise<string[] | undefined> {
   return refreshCopies(home.kubeconfigFile, record.kubeconfigs);
 }
 
-/** `ensureKeyPair` replaces a certificate whose request it does not know. */
+/**
+ * Deletes the saved request for the administrator certificate, which makes `ensureKeyPair` issue a new
+ * certificate.
+ */
 function forgetAdmin(pki: string): Promise<void> {
   return rm(join(pki, 'admin.request.json'), { force: true });
 }
 
-/** Copies the credentials of `source` into the user's kubeconfigs that it was merged into. Gives all files that have them. */
+/**
+ * Copies the credentials in the kubeconfig `source` into the user kubeconfigs that it was merged into.
+ * Returns `source` and the updated files.
+ */
 export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
   const config = await loadClusterConfig([source]);
   const files = [source];

@@ -38,13 +38,19 @@ import { patchTokenSecrets } from './token-secrets.ts';
 
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
-/** On a server, the supervisor also replaces the files of the node. */
+/**
+ * Selects every machine. A server needs no separate node report, because its supervisor also replaces the
+ * node's certificate files.
+ */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
 const reportersOf = (phase: CaPhase): Reporters =>
   phase === 'Prepare' || phase === 'ReissueServers' ? { server: isServer } : everyMachine;
 
-/** All phases but the last: afterwards every machine has certificates of the new CA, and both CAs are trusted. */
+/**
+ * Runs all rotation phases except Finish. Afterwards every machine has certificates from the new CA, and both
+ * CAs are trusted.
+ */
 export async function rotateCa(context: RotationContext, { restart = false }): Promise<number> {
   const { client, clock, output } = context;
   await checkCluster(context);
@@ -81,7 +87,10 @@ Then remove the previous CA:
   return 0;
 }
 
-/** The last phase. `ownCertificate`: PEM of what this command authenticates with, unless that is a token. */
+/**
+ * Runs the Finish phase, which removes the previous CA. `ownCertificate` is the PEM client certificate that
+ * this command uses; it is undefined with token authentication.
+ */
 export async function finishCaRotation(context: RotationContext, ownCertificate?: string): Promise<number> {
   const { client, clock, output } = context;
   await checkCluster(context);
@@ -89,7 +98,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   if (!rotation?.root || !hasReached(rotation, 'ReissueNodes'))
     throw new ApiError(
       'Conflict',
-      `the machines have no certificates of a new CA yet; run '${command}' first`,
+      `the machines do not have certificates from a new CA yet; run '${command}' first`,
     );
   const { root } = rotation;
   if (ownCertificate !== undefined && !isTrustedBy(ownCertificate, root))
@@ -135,12 +144,18 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
   return rotation;
 }
 
-/** One that joined or returned after the root key was discarded. */
+/**
+ * Returns whether a server lacks a new intermediate CA, because it joined or came back after the new root key
+ * was discarded.
+ */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);
 }
 
-/** Begins a rotation. Gives its phase Trust, which is not written yet. */
+/**
+ * Starts a rotation: creates the new root and signs an intermediate CA for each server. Returns the rotation
+ * in phase Trust, which the caller must save.
+ */
 async function prepare(context: RotationContext, previous: CaRotation | undefined): Promise<CaRotation> {
   const { clock } = context;
   const { id } = await enter(context, { id: nextRotationId(clock, previous), phase: 'Prepare' });

@@ -17,11 +17,14 @@ import {
 } from './rotation-progress.ts';
 import { patchTokenSecrets } from './token-secrets.ts';
 
-/** A server that is down generates its key when it returns. */
+/** Wait only for running servers. A server that is down generates its key when it starts again. */
 const servers: Reporters = { server: ({ isServing }) => isServing };
 const nodes: Reporters = { node: ({ node }) => node !== undefined };
 
-/** `graceMs`: how long programs have to read their new token. */
+/**
+ * Rotates the service account signing keys. `graceMs` is how long workloads get to read their new tokens
+ * before the old keys are retired.
+ */
 export async function rotateTokenKeys(context: RotationContext, graceMs: number): Promise<number> {
   const { client, clock, output } = context;
   await checkMachines(context);

@@ -1,4 +1,7 @@
-/** What both rotation commands need: the machines of the cluster, and waiting until all of them have reported a step. */
+/**
+ * Helpers shared by the CA and token key rotations: list the cluster's machines, and wait until all of them
+ * report a phase as complete.
+ */
 import { entryIn, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import {
   type Rotation,
@@ -28,28 +31,34 @@ export interface RotationContext {
 }
 
 export interface Machine {
-  /** Its address, for a server whose name is not known. */
+  /** The node or etcd member name. For a server whose name is unknown, its IP address. */
   name: string;
   address: string;
   isServer: boolean;
-  /** Whether an API server runs there. */
+  /** Whether an API server is running on the machine. */
   isServing: boolean;
   node?: Node;
 }
 
-/** Whose reports a step needs. */
+/** Selects the servers and nodes that must report completion of a rotation phase. */
 export interface Reporters {
   server?: (machine: Machine) => boolean;
   node?: (machine: Machine) => boolean;
 }
 
 const pollMs = 250;
-/** Listing the nodes of a large cluster is expensive. */
+/**
+ * The poll interval grows by this much per machine, because listing the nodes of a large cluster is
+ * expensive.
+ */
 const pollMsPerMachine = 2;
 const tellAfterMs = 15_000;
 const mostNamed = 10;
 
-/** Servers that are down are known by their etcd member. Simulated nodes have no agent and are left out. */
+/**
+ * Lists all servers and nodes. Servers that are down are found through etcd membership. Simulated nodes have
+ * no agent and are omitted.
+ */
 async function allMachines(client: Client): Promise<Machine[]> {
   const [{ items }, endpoints, members] = await Promise.all([
     client.list(Node),
@@ -78,7 +87,7 @@ async function allMachines(client: Client): Promise<Machine[]> {
   return [...nodes, ...others.map(([address, name]) => ({ name, address, ...roles(address) }))];
 }
 
-/** All but the skipped ones. */
+/** Lists the cluster's machines, except those named by `--skip`. */
 export async function machinesOf({ client, skip }: RotationContext): Promise<Machine[]> {
   return (await allMachines(client)).filter(
     ({ name, address }) => !skip.includes(name) && !skip.includes(address),
@@ -92,7 +101,10 @@ export async function checkMachines(context: RotationContext): Promise<void> {
     (word) => !all.some(({ name, address }) => word === name || word === address),
   );
   if (unknown !== undefined)
-    throw new ApiError('BadRequest', `--skip ${unknown}: the cluster has no machine of that name or address`);
+    throw new ApiError(
+      'BadRequest',
+      `--skip ${unknown}: the cluster has no machine with that name or address`,
+    );
   if (!(await machinesOf(context)).some(({ isServing }) => isServing))
     throw new ApiError(
       'Conflict',
@@ -104,14 +116,17 @@ export function nextRotationId(clock: Clock, previous: Rotation<string> | undefi
   return Math.max(Math.floor(clock.now() / 1000), (previous?.id ?? 0) + 1);
 }
 
-/** For `writeCredentialsRecord`: removes the reports of servers. */
+/** Returns a patch for `writeCredentialsRecord` that deletes the servers' progress reports. */
 export function withoutReports(data: RecordData, { reportPrefix }: RotationNames): Record<string, null> {
   return Object.fromEntries(
     Object.keys(data).flatMap((key) => (key.startsWith(reportPrefix) ? [[key, null]] : [])),
   );
 }
 
-/** Gives the record with all reports. Throws ApiError Timeout, which names the machines, or Conflict. */
+/**
+ * Waits until the selected machines report the current phase, and returns the credentials record. Throws
+ * ApiError Timeout, which lists the lagging machines, or Conflict if another command changed the rotation.
+ */
 export async function awaitReports(
   context: RotationContext,
   { names, rotation }: { names: RotationNames; rotation: Rotation<string> },
@@ -125,7 +140,10 @@ export async function awaitReports(
     const [data, machines] = await Promise.all([readCredentialsRecord(client), machinesOf(context)]);
     const current = entryIn<Rotation<string>>(data, names.key);
     if (!current || stepOf(current) !== step)
-      throw new ApiError('Conflict', 'another command has changed the rotation; let that one finish');
+      throw new ApiError(
+        'Conflict',
+        'another command has changed the rotation; wait for that command to finish',
+      );
     const behind = machines.filter(
       (machine) =>
         (reporters.server?.(machine) &&

@@ -1,6 +1,6 @@
 /**
- * A server's part in a rotation of the cluster CA (api/kinds/access/rotations.ts), done by its supervisor. Every step compares
- * the files with what the phase asks for, so it can be interrupted anywhere and repeated.
+ * Performs a server's side of a cluster CA rotation (api/kinds/access/rotations.ts), in its supervisor. Every
+ * step compares the files on disk with what the phase requires, so it can safely be interrupted and repeated.
  */
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -45,7 +45,10 @@ import { refreshCopies } from './renew-admin.ts';
 
 export interface ServerFollower {
   home: MachineHome;
-  /** Has the supervisor compute the command lines again: they name the files that the controllers sign with. */
+  /**
+   * Makes the supervisor recompute the components' command lines, which contain the paths of the controllers'
+   * signing CA files.
+   */
   reload: () => Promise<void>;
   clock: Clock;
   logger: Logger;
@@ -56,7 +59,10 @@ type Server = MachineRecord & { server: ServerRecord };
 const idleMs = 2000;
 const busyMs = 500;
 
-/** Does nothing on a machine that is not a server. The caller starts and stops it. */
+/**
+ * Returns a loop that applies CA rotation phases to this server. It does nothing on other machines. The
+ * caller starts and stops the loop.
+ */
 export function followCaRotation(follower: ServerFollower): { start(): void; stop(): Promise<void> } {
   const { home, clock, logger } = follower;
   let own: { client: HttpClient; files: string } | undefined;
@@ -78,7 +84,7 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
         : idleMs;
     } catch (error) {
       if (hasReason(error, 'Unauthorized')) disconnect();
-      // The API server is starting, or its own log says why it is down.
+      // The API server is starting or down. Do not log this, because the API server's own log has the reason.
       if (hasReason(error, 'ServiceUnavailable')) return idleMs;
       throw error;
     }
@@ -87,7 +93,10 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
   return { start: () => void loop.start(), stop: () => loop.stop().then(disconnect) };
 }
 
-/** With a certificate that is only in memory: admin.kubeconfig may be revoked. */
+/**
+ * Connects to the local API server with a new in-memory certificate, because the one in admin.kubeconfig may
+ * be revoked.
+ */
 async function supervisorClient({ port }: ServerRecord, authority: KeyPair, ca: string): Promise<HttpClient> {
   const { certPem: clientCertificate, keyPem: clientKey } = await issueCertificate(authority, {
     commonName: 'system:gantry-supervisor',
@@ -99,7 +108,10 @@ async function supervisorClient({ port }: ServerRecord, authority: KeyPair, ca: 
   return connect({ server, ca, clientCertificate, clientKey, namespace: 'default' });
 }
 
-/** Does what the current phase asks for, unless the server has reported it. Returns whether there is a rotation. */
+/**
+ * Applies the current rotation phase, unless this server has already reported it as complete. Returns whether
+ * a rotation is in progress.
+ */
 export async function followOnce(
   follower: ServerFollower,
   machine: Server,
@@ -115,7 +127,7 @@ export async function followOnce(
   if (rotation.root === undefined) report.request = await prepare(home, machine, rotation);
   else {
     await replaceFiles(follower, machine, { ...rotation, root: rotation.root });
-    // This phase changes nothing on a server.
+    // Wait for components to reload the new files, except in ReissueNodes, which changes nothing on a server.
     if (rotation.phase !== 'ReissueNodes') await sleep(clock, settleMs, signal);
   }
   if (signal.aborted) return true;
@@ -127,7 +139,8 @@ export async function followOnce(
 const nextKeyIn = ({ pki }: MachineHome): string => join(pki, 'next-authority.key');
 
 async function prepare(home: MachineHome, { name }: Server, { id }: CaRotation): Promise<string> {
-  // The chain has the previous intermediate CA too, and verifiers look issuers up by name.
+  // Include the rotation ID in the CA's name. The chain also contains the previous intermediate CA, and
+  // verifiers look up issuers by name.
   const { keyPem, requestPem } = await createRequest(serverAuthority(`${name}-${id}`));
   await replaceFile(nextKeyIn(home), keyPem, 0o600);
   return requestPem;
@@ -150,7 +163,7 @@ async function replaceFiles(
   if (rotation.phase === 'Finish') {
     await trustOnly(caFile, rotation.root);
     await rm(join(home.pki, 'ca.key'), { force: true });
-    // admin.kubeconfig has a copy of ca.crt.
+    // Regenerate admin.kubeconfig, because it embeds a copy of ca.crt.
     await ensureOwnCertificates(home, machine);
   }
   await refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs).catch((error: unknown) =>
@@ -172,7 +185,8 @@ async function switchAuthority(
       'Conflict',
       "this server has no intermediate CA under the new root; run 'gantry certificate rotate-ca --restart'",
     );
-  // Programs that read ca.crt only at their start verify the new certificates through this link to the previous root.
+  // Cross-sign the new root with the previous CA, so that programs that read ca.crt only at startup can still
+  // verify the new certificates.
   const link = await crossSign(
     root,
     { certificate: current.certPem, key: current.keyPem },

@@ -1,11 +1,17 @@
-/** The Secrets of type `kubernetes.io/service-account-token` that this cluster filled in: rotations update them. */
+/**
+ * Updates the `kubernetes.io/service-account-token` Secrets that this cluster populated, during a CA or
+ * signing key rotation.
+ */
 import { Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { RotationContext } from './rotation-progress.ts';
 
-/** `data` is a merge patch; without a token, the API server issues a new one. Gives `namespace/name` of those changed. */
+/**
+ * Applies the merge patch `data` to each token Secret. If the patch removes the token, the API server issues
+ * a new one. Returns `namespace/name` of each patched Secret.
+ */
 export async function patchTokenSecrets(
   { client, output }: RotationContext,
   data: Readonly<Record<string, string | null>>,
@@ -24,7 +30,10 @@ export async function patchTokenSecrets(
   return changed;
 }
 
-/** A user may keep the token of another cluster in such a Secret. */
+/**
+ * Returns whether this cluster issued the token for this Secret. A user may store another cluster's token in
+ * a Secret of the same type.
+ */
 function hasOwnToken({ metadata, data = {} }: Secret): boolean {
   const [, payload = ''] = Buffer.from(data['token'] ?? '', 'base64')
     .toString()

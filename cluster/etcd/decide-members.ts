@@ -1,21 +1,24 @@
 /**
- * Which members of the store are added, removed and given a vote. Pure.
+ * Decides which etcd members to add, remove and promote. Pure functions.
  *
- * A new member learns first, without a vote: until it has all data, it would only be one more that can be missing. Of an
- * even number, one never gets a vote: two voters cannot do without either, while one voter and a copy can do without the copy.
+ * A new member starts as a non-voting learner, because until it has caught up it would only raise the quorum
+ * size. With an even number of members, one stays a learner: two voters tolerate no failure, whereas one
+ * voter and a learner tolerate the loss of the learner.
  */
 import type { KnownMember } from '../../api/store/etcd-members.ts';
 
 export interface Joining {
-  /** Members that the new one takes the place of: the same machine without its data, or under another address. */
+  /**
+   * The members that the new member replaces: the same machine after losing its data or changing its address.
+   */
   remove: readonly KnownMember[];
-  /** Etcd takes one learner at a time: those there are get their vote first. */
+  /** The existing learners to promote first, because etcd allows only one learner at a time. */
   promote: readonly KnownMember[];
-  /** False: an earlier try has added it, and it was never started. */
+  /** Whether to add the member. False if an earlier attempt added it but never started it. */
   add: boolean;
 }
 
-/** `wanted` has no data. */
+/** Returns the membership changes needed for a member with an empty data directory to join. */
 export function decideJoining(
   members: readonly KnownMember[],
   wanted: { name: string; peerUrl: string },

@@ -1,11 +1,17 @@
-/** Whether a server may continue as the only etcd member. Pure. Doing so while a quorum is possible would split the cluster. */
+/**
+ * Decides whether a server may continue as the only etcd member. Doing so while a quorum is still possible
+ * would split the cluster. Has no side effects.
+ */
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 
 export interface Survivor {
   name: string;
   isLearner: boolean;
   hasQuorum: boolean;
-  /** Unknown for a member that was restarted without a quorum: it serves no clients. */
+  /**
+   * The member's Raft index. Undefined if the member restarted without a quorum, because it then serves no
+   * client requests.
+   */
   raftIndex: number | undefined;
 }
 
@@ -14,7 +20,10 @@ export interface Peer extends Survivor {
   isRunning: boolean;
 }
 
-/** The reason to refuse, or undefined. `peers`: all other members. */
+/**
+ * Returns the reason why recovery is not allowed, or undefined if it is safe. `peers` lists all other etcd
+ * members.
+ */
 export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string | undefined {
   const serving = [own, ...peers].find(({ hasQuorum }) => hasQuorum);
   if (serving)

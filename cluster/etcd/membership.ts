@@ -1,9 +1,10 @@
 /**
- * Adds and removes members of the store while it runs. Every function may be called again after it was cut off.
+ * Adds and removes members of a running etcd cluster. Every function is safe to call again after an
+ * interruption.
  *
- *   const joining = await addMember(store, member);                 // on the new server, which is not started yet
+ *   const joining = await addMember(store, member); // on the new server, before etcd starts
  *   … start etcd with memberArgs(member, { …, joining }) …
- *   await giveVotes(store, clock);
+ *   await promoteLearners(store, clock);
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
@@ -20,12 +21,16 @@ import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 
 const pauseMs = 200;
-/** A learner first gets a copy of everything. */
+/**
+ * The timeout for a membership change. It is long because a learner must first receive a full copy of the
+ * data.
+ */
 const patienceMs = 120_000;
 
 /**
- * For a member without data: a new one, one that has lost its disk, or one in the place of a dead machine of that name. Gives
- * what it is to be started with. Throws ApiError Conflict if the member that it would replace is running.
+ * Adds a member that has no data: a new server, a server that lost its disk, or the replacement for a dead
+ * server of the same name. Returns the value for etcd's `--initial-cluster`. Throws ApiError Conflict if the
+ * member to be replaced is still running.
  */
 export async function addMember(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<string> {
   const wanted = { name: member.name, peerUrl: peerUrl(member) };
@@ -59,7 +64,10 @@ async function refuseRunning(
   );
 }
 
-/** After a change of the member's address. The other members keep dialing the old one until then. */
+/**
+ * Updates the member's peer URL after its address changed. Until then, the other members keep dialing the old
+ * address.
+ */
 export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<void> {
   await untilTaken(clock, async () => {
     const known = (await membersOf(store)).find(({ name }) => name === member.name);
@@ -70,28 +78,37 @@ export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, c
   });
 }
 
-/** Resolves when the members that are to have a vote have one: when these have all data. */
+/**
+ * Promotes the learners that should become voting members, and waits until they have caught up and are
+ * promoted.
+ */
 export async function giveVotes(store: EtcdEndpoints, clock: Clock): Promise<void> {
   await untilTaken(clock, async () => {
     for (const { id } of decideVotes(await membersOf(store))) await promoteById(store, id);
   });
 }
 
-/** Of a server that leaves or is lost. */
+/** Removes the etcd member of a server that is leaving or is lost. */
 export async function removeMember(store: EtcdEndpoints, name: string, clock: Clock): Promise<void> {
   const members = await membersOf(store);
   const gone = members.filter((member) => member.name === name);
   if (gone.length === members.length && gone.length > 0)
-    throw new ApiError('Conflict', `${name} is the only member of the store: without it the cluster is lost`);
+    throw new ApiError(
+      'Conflict',
+      `cannot remove ${name}: it is the only etcd member, so the cluster would be lost`,
+    );
   const left = members.filter((member) => member.name !== name);
-  // Nobody else has a vote yet: without one the store would stand still.
+  // If only learners would remain, promote one first, because etcd cannot work without a voting member.
   if (left.every(({ isLearner }) => isLearner))
     for (const { id } of left.slice(0, 1)) await untilTaken(clock, () => promoteById(store, id));
   for (const { id } of gone) await untilTaken(clock, () => removeById(store, id));
   await giveVotes(store, clock);
 }
 
-/** etcd refuses a change while a member is not in step, or the one before it has just been made. */
+/**
+ * Retries a membership change until etcd accepts it. etcd rejects changes while a member is catching up, and
+ * shortly after a previous change.
+ */
 async function untilTaken(clock: Clock, change: () => Promise<unknown>): Promise<void> {
   const deadlineMs = clock.monotonicMs() + patienceMs;
   for (;;) {

@@ -1,9 +1,10 @@
 /**
- * Moves all data of one store into another, empty one, such as the embedded store of a first server into the etcd of
- * several. Nothing may write to either meanwhile.
+ * Copies all data from one store into an empty one, for example from the embedded store of a single server
+ * into etcd. Nothing may write to either store during the move.
  *
- * A note in the target says from which revision on it continues (api/store/continued-store.ts). It is there from the first key on and
- * complete with the last: a move that was cut off is seen, and begins anew when it is run again.
+ * A marker key in the target records the revision to continue from (api/store/continued-store.ts). The marker
+ * is written first and flagged as complete last, so an interrupted move is detected and starts over on the
+ * next run.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type MoveNote, noteKey, readMoveNote } from '../../api/store/continued-store.ts';
@@ -13,17 +14,20 @@ const pageSize = 1000;
 /** etcd's usual limits for one transaction are 128 operations and 1.5 MiB. */
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
-/** What goes by itself (events) is kept for as long as it would be at most. */
+/** The TTL for copied keys that had a lease (events). It equals their maximum original lifetime. */
 const passingSeconds = 3600;
 
-/** How many keys there are now. Throws ApiError Conflict when `to` holds data of its own. `to` is to be opened anew afterwards. */
+/**
+ * Copies all keys and returns their number. Throws ApiError Conflict if `from` is empty or `to` already has
+ * data. Reopen `to` afterwards.
+ */
 export async function moveStore(from: Store, to: Store): Promise<number> {
   if ((await from.list('', { limit: 1 })).items.length === 0)
-    throw new ApiError('Conflict', 'the store to move is empty: nothing was changed');
+    throw new ApiError('Conflict', 'the source store is empty; nothing was changed');
   const note = await readMoveNote(to);
   const { items } = await to.list('', { limit: 1 });
   if (note?.isComplete || (!note && items.length > 0))
-    throw new ApiError('Conflict', 'the store to move to is not empty: nothing was changed');
+    throw new ApiError('Conflict', 'the destination store is not empty; nothing was changed');
   const { revision } = await from.status();
   await writeNote(to, { revision, isComplete: false });
   await removeAll(to);
@@ -42,7 +46,7 @@ async function writeNote(store: Store, note: MoveNote): Promise<void> {
   await store.transact({ compares: [], operations: [{ type: 'put', key: noteKey, value }] });
 }
 
-/** What an earlier move has left. */
+/** Deletes the keys left behind by an interrupted move, except the marker key. */
 async function removeAll(store: Store): Promise<void> {
   for await (const { items } of pagesOf(store))
     for (let at = 0; at < items.length; at += maxOperations) {

@@ -1,4 +1,7 @@
-/** `gantry store move`: from one store into another, as from the files of a first server into the etcd of several. */
+/**
+ * Implements `gantry store move`, which copies data between stores, for example from a single server's
+ * embedded store into etcd.
+ */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { openStore, parseStoreAddress } from '../../api/store/open-store.ts';
@@ -7,12 +10,15 @@ import { stderrLogger } from '../../lib/stderr-logger.ts';
 import type { Output } from '../output.ts';
 import { moveStore } from './move-store.ts';
 
-/** `from` and `to` as for the API server's `--store`. No API server may run on either. */
+/**
+ * Copies the data. `from` and `to` have the format of the API server's `--store` flag. No API server may be
+ * using either store.
+ */
 export async function moveData(from: string, to: string, output: Output): Promise<number> {
   const source = parseStoreAddress(from);
   parseStoreAddress(to);
   if (source.type === 'embedded' && !existsSync(source.directory))
-    throw new ApiError('NotFound', `${source.directory} is not there`);
+    throw new ApiError('NotFound', `store directory ${source.directory} does not exist`);
   const options = { clock: systemClock, logger: stderrLogger };
   const old = await openStore(from, options);
   try {

@@ -1,9 +1,9 @@
 /**
- * The etcd member of one server: what it is started with. Pure.
+ * Builds the command line and URLs of a server's etcd member. Pure functions.
  *
- * Its files are `ca.crt`, `member.crt` and `member.key` in one directory, of an authority that is for the store alone: whoever
- * has a certificate of it can read and write everything. The certificate is for the member's address and 127.0.0.1, as a
- * server and as a client.
+ * The member uses `ca.crt`, `member.crt` and `member.key` from one directory. The CA is dedicated to etcd,
+ * because any certificate that it signs grants full read and write access. The member certificate is valid
+ * for the member's address and 127.0.0.1, for both server and client authentication.
  */
 
 import { join } from 'node:path';
@@ -11,25 +11,28 @@ import { parseStoreAddress } from '../../api/store/open-store.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
 
 export interface StoreMember {
-  /** That of its machine. */
+  /** The member name, which is the name of its machine. */
   name: string;
   address: string;
-  /** Default 2379 and 2380. */
+  /** The etcd client and peer ports. They default to 2379 and 2380. */
   clientPort?: number;
   peerPort?: number;
 }
 
 export interface MemberSetting {
-  /** Where it keeps its data. */
+  /** The etcd data directory. */
   directory: string;
-  /** Where its certificates are. */
+  /** The directory that contains the member's certificates. */
   pki: string;
   /**
-   * As `addMember` gives it, for a member that joins others; absent for the first one. Only what a member without data is
-   * started with counts.
+   * The `--initial-cluster` value returned by `addMember`. Unset for the first member. etcd uses the value
+   * only when the member has no data yet.
    */
   joining?: string | undefined;
-  /** Removes all other members and keeps the data. For one start only. */
+  /**
+   * Whether to start etcd with `--force-new-cluster`, which removes all other members and keeps the data. Set
+   * it for one start only.
+   */
   forceNewCluster?: boolean;
 }
 
@@ -38,21 +41,21 @@ export const peerUrl = ({ address, peerPort = 2380 }: StoreMember): string =>
 export const clientEndpoint = ({ address, clientPort = 2379 }: Omit<StoreMember, 'name'>): string =>
   hostAndPort(address, clientPort);
 
-/** The member of this machine, whatever its address is. */
+/** The loopback client endpoint of this machine's etcd member. */
 export const localEndpoint = clientEndpoint({ address: '127.0.0.1' });
 
-/** The host of a URL or of `host:port`, without the brackets of an IPv6 address. */
+/** Returns the host of a URL or of `host:port`, without the brackets of an IPv6 address. */
 export function addressIn(place: string): string {
   return new URL(place.includes('://') ? place : `https://${place}`).hostname.replace(/^\[|\]$/g, '');
 }
 
-/** Of what `storeUrl` returns. */
+/** Returns the etcd endpoints in a URL built by `storeUrl`. */
 export function endpointsInUrl(url: string): string[] {
   const address = parseStoreAddress(url);
   return address.type === 'etcd' ? address.endpoints : [];
 }
 
-/** For etcd 3.4 and newer. */
+/** Returns the etcd command-line arguments for a member. Requires etcd 3.4 or newer. */
 export function memberArgs(member: StoreMember, setting: MemberSetting): string[] {
   const { directory, pki, joining, forceNewCluster } = setting;
   const { name, clientPort = 2379 } = member;
@@ -76,7 +79,7 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
   return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
 }
 
-/** The flags with which etcd requires a certificate from clients and peers, on its https URLs. */
+/** Returns the flags that make etcd require certificates from clients and peers on its HTTPS URLs. */
 export function tlsFlags(pki: string): Record<string, string> {
   const file = (ending: string): string => join(pki, ending);
   return {
@@ -91,7 +94,10 @@ export function tlsFlags(pki: string): Record<string, string> {
   };
 }
 
-/** For `--store`: of these, the first is asked as long as it answers. */
+/**
+ * Returns the value for the API server's `--store` flag. The API server uses the first member for as long as
+ * it responds.
+ */
 export function storeUrl(members: readonly Omit<StoreMember, 'name'>[], pki: string): string {
   const query = new URLSearchParams({
     ca: join(pki, 'ca.crt'),

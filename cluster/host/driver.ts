@@ -1,3 +1,3 @@
-/** The ways in which a node agent can run tasks, as `--driver` names them. */
+/** The runtime drivers with which a node agent can run tasks (the values of `--driver`). */
 
 export type Driver = 'auto' | 'oci' | 'cri' | 'unconfined';

@@ -2,7 +2,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 
-/** Undefined when there is no such file. */
+/** Reads and parses a JSON file. Returns undefined if the file does not exist. */
 export async function readJson<T>(file: string): Promise<T | undefined> {
   try {
     return JSON.parse(await readFile(file, 'utf8')) as T;
@@ -12,7 +12,7 @@ export async function readJson<T>(file: string): Promise<T | undefined> {
   }
 }
 
-/** Whole or not at all, readable by its owner alone. */
+/** Writes a JSON file atomically, readable only by its owner. */
 export async function writeJson(file: string, value: unknown): Promise<void> {
   const draft = `${file}.${process.pid}.tmp`;
   await writeFile(draft, `${JSON.stringify(value, null, 2)}\n`, { mode: 0o600 });

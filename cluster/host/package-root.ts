@@ -1,4 +1,4 @@
-/** Where Gantry's own files are. */
+/** Locates the root directory of the Gantry installation. */
 import { fileURLToPath } from 'node:url';
 
 /**

@@ -1,4 +1,4 @@
-/** TCP ports of 127.0.0.1: which are free, reserving them for parts to come, and whose a listening one is. */
+/** Finds and reserves free TCP ports on 127.0.0.1, and checks which process listens on a port. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
@@ -8,17 +8,17 @@ import { ApiError } from '../../api/meta/api-error.ts';
 const address = '127.0.0.1';
 
 /**
- * Ports for parts that do not listen yet, so that clusters started at the same time choose different ones.
- * A reservation is the UDP port of the same number, which no part uses: the kernel gives it to one process of
- * the machine only, whoever runs it, and takes it back when that ends.
+ * Reserves TCP ports for components that are not listening yet, so that clusters starting concurrently choose
+ * different ports. A reservation binds the UDP port of the same number, which no component uses. The kernel
+ * grants that port to only one process on the machine, and releases it when the process exits.
  */
 export class ReservedPorts {
   readonly #sockets: Socket[] = [];
 
-  /** The first port from `wanted` on that is neither in use nor reserved. */
+  /** Reserves and returns the first free port at or above the given port. */
   async reserve(wanted: number): Promise<number> {
     for (let port = wanted; port <= 65535; port++) if (await this.tryReserve(port)) return port;
-    throw new ApiError('ServiceUnavailable', `no port from ${wanted} on is free`);
+    throw new ApiError('ServiceUnavailable', `no free port at or above ${wanted}`);
   }
 
   async tryReserve(port: number): Promise<boolean> {
@@ -34,7 +34,7 @@ export class ReservedPorts {
   }
 }
 
-/** Undefined when another socket of this machine has it. */
+/** Binds the UDP port exclusively. Returns undefined if the port is already in use. */
 export async function claimUdpPort(port: number): Promise<Socket | undefined> {
   const socket = createSocket('udp4');
   const isBound = once(socket, 'listening').then(
@@ -47,7 +47,7 @@ export async function claimUdpPort(port: number): Promise<Socket | undefined> {
   return undefined;
 }
 
-/** Whether nobody listens on it. */
+/** Returns whether no process is listening on the TCP port. */
 export async function isPortFree(port: number): Promise<boolean> {
   const server = createServer();
   const isFree = once(server, 'listening').then(
@@ -61,8 +61,8 @@ export async function isPortFree(port: number): Promise<boolean> {
 }
 
 /**
- * Does the process with this pid hold a listening TCP socket on `port`? Undefined where /proc cannot
- * tell (not Linux, or another user's process).
+ * Returns whether the process has a listening TCP socket on `port`. Returns undefined if /proc is unavailable
+ * (not Linux, or another user's process).
  */
 export function listensOn(pid: number, port: number): boolean | undefined {
   try {

@@ -1,19 +1,19 @@
 /**
- * A process by pid AND start time: a pid alone may by now be somebody else's. Nothing here is ever
- * signalled by name, or without its start time being checked first.
+ * Identifies a process by PID and start time, because PIDs are reused. This module never signals a process by
+ * name, or without first checking its start time.
  */
-// Not execa: the call is synchronous, so execa could not be loaded on first use.
+// Use node:child_process instead of execa: the call is synchronous, so execa could not be imported lazily.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessIdentity {
   pid: number;
-  /** Opaque; equal for the same process only. */
+  /** The process start time, as an opaque string. It distinguishes processes that had the same PID. */
   startTime: string;
 }
 
-/** Undefined when no live process has this pid (a zombie is not alive). */
+/** Returns the identity of the process with this PID, or undefined if it does not exist or is a zombie. */
 export function identify(pid: number): ProcessIdentity | undefined {
   const startTime = process.platform === 'linux' ? linuxStartTime(pid) : psStartTime(pid);
   return startTime === undefined ? undefined : { pid, startTime };
@@ -24,7 +24,9 @@ function linuxStartTime(pid: number): string | undefined {
   return stat?.state === 'Z' || stat?.state === 'X' ? undefined : stat?.startTicks;
 }
 
-/** Whether somebody has stopped it, as SIGSTOP does; never known but on Linux. */
+/**
+ * Returns whether the process is suspended, for example by SIGSTOP. Always false on systems other than Linux.
+ */
 export function isFrozen({ pid }: ProcessIdentity): boolean {
   return procStatSync(pid)?.state === 'T';
 }
@@ -41,7 +43,7 @@ export function isAlive(identity: ProcessIdentity): boolean {
   return identify(identity.pid)?.startTime === identity.startTime;
 }
 
-/** True when the signal was sent. */
+/** Sends a signal if the process is still alive. Returns whether the signal was sent. */
 export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean {
   if (!isAlive(identity)) return false;
   try {
@@ -51,7 +53,7 @@ export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean
   }
 }
 
-/** TERM, then KILL after `graceMs`; resolves when it is gone. */
+/** Sends SIGTERM, then SIGKILL after `graceMs`, and waits for the process to exit. */
 export async function terminate(identity: ProcessIdentity, graceMs: number, clock: Clock): Promise<void> {
   signal(identity, 'SIGTERM');
   if (await waitUntilGone(identity, graceMs, clock)) return;

@@ -2,15 +2,18 @@
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 
-/** `script`: cluster/system-packages.sh. Throws ApiError ServiceUnavailable when something is missing in the end. */
+/**
+ * Installs the named package sets by running `script` (cluster/system-packages.sh). Throws ApiError
+ * ServiceUnavailable if packages are still missing afterwards.
+ */
 export async function installPackages(script: string, sets: readonly string[]): Promise<void> {
-  // Without a set, the script installs all that it knows.
+  // Without arguments, the script would install every package set.
   if (sets.length === 0) return;
-  // What it says is worth reading while it works.
+  // Pass stderr through, so that the user sees the installation progress.
   const { exitCode } = await execa('sh', [script, ...sets], { reject: false, stderr: 'inherit' });
   if (exitCode !== 0)
     throw new ApiError(
       'ServiceUnavailable',
-      `system packages are missing, see above${sets.includes('node') ? "; 'gantry up --driver unconfined' does without containers" : ''}`,
+      `system packages are missing; see the output above${sets.includes('node') ? ", or use 'gantry up --driver unconfined' to run tasks without containers" : ''}`,
     );
 }

@@ -1,4 +1,4 @@
-/** What a server tells the machines that are to join: the cluster's name, and the line to type there. */
+/** Provides what joining machines need from a server: the cluster name and a join token. */
 import {
   bootstrapSecretType,
   hasEnded,
@@ -15,10 +15,13 @@ import type { Clock } from '../../lib/clock.ts';
 
 const description = "of 'gantry server'";
 const lifeMs = 24 * 3_600_000;
-/** A token that ends sooner is not shown again. */
+/** An existing join token is reused only if it is valid for at least this long. */
 const leastLeftMs = lifeMs / 2;
 
-/** Names inside the cluster end with its name, on all machines. */
+/**
+ * Publishes the cluster name in the cluster-info ConfigMap. All machines use it as the suffix of in-cluster
+ * DNS names.
+ */
 export async function tellClusterName(client: Client, cluster: string): Promise<void> {
   const metadata = { name: clusterInfo, namespace: publicNamespace };
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { cluster } };
@@ -26,7 +29,10 @@ export async function tellClusterName(client: Client, cluster: string): Promise<
   await client.patch(ConfigMap, metadata, patch);
 }
 
-/** The one of the last time, while it is good. `authority`: PEM. */
+/**
+ * Returns the join token from a previous `gantry server` run if it is valid for long enough, or creates a new
+ * one. The CA certificate is passed as PEM.
+ */
 export async function joinTokenFor(client: Client, authority: string, clock: Clock): Promise<string> {
   const query = { namespace: systemNamespace, fieldSelector: `type=${bootstrapSecretType}` };
   const { items } = await client.list(Secret, query);

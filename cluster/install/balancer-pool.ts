@@ -1,10 +1,16 @@
-/** Addresses for load balancers, on record for the controllers of all servers: whichever leads knows them. */
+/**
+ * Stores the load balancer address pool in a ConfigMap, so that the controllers on any server can read it
+ * when they become leader.
+ */
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { poolRecord } from '../../api/kinds/services/load-balancer.ts';
 import type { Client } from '../../client/client.ts';
 import { poolOfFlag } from '../../controllers/load-balancer/address-pool.ts';
 
-/** Throws ApiError BadRequest naming the flag. Not said again, they stay as they were. */
+/**
+ * Validates the address pool flag, and throws ApiError BadRequest if it is invalid. An omitted flag is valid
+ * and keeps the saved pool.
+ */
 export function refuseBadPool(addresses: string | undefined): void {
   poolOfFlag(addresses);
 }

@@ -1,4 +1,7 @@
-/** Which authority signs for the hosts of ways in, on record for the controllers of all servers: whichever leads knows it. */
+/**
+ * Stores the ACME settings for Ingress certificates in a ConfigMap, so that the controllers on any server can
+ * read them when they become leader.
+ */
 import { readFile } from 'node:fs/promises';
 import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
@@ -11,14 +14,17 @@ import type { ServerFlags } from './machine-flags.ts';
 type Flags = Pick<ServerFlags, 'acmeDirectory' | 'acmeEmail' | 'acmeAgreeToTerms' | 'acmeCaFile'>;
 type Record = Readonly<{ [key: string]: string }>;
 
-/** Undefined: it stays as it was. Throws ApiError BadRequest. */
+/**
+ * Returns the ConfigMap data for the `--acme-*` flags, or undefined if none is set (the saved settings are
+ * kept). Throws ApiError BadRequest for invalid flags.
+ */
 export async function authorityRecord(flags: Flags): Promise<Record | undefined> {
   const { acmeDirectory: directory, acmeEmail: email, acmeAgreeToTerms: agrees, acmeCaFile: file } = flags;
   if (directory === undefined) {
     if (email === undefined && !agrees && file === undefined) return undefined;
     throw new ApiError(
       'BadRequest',
-      'the flags --acme-… are about the authority that --acme-directory names',
+      'the other --acme-* flags require --acme-directory; set it to the URL of the ACME server',
     );
   }
   const data = {

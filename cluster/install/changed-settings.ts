@@ -1,4 +1,7 @@
-/** Which running processes have to start again when `gantry server` or `gantry join` changes the machine's settings. */
+/**
+ * Determines which running components must restart when `gantry server` or `gantry join` changes the
+ * machine's configuration.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
@@ -10,8 +13,9 @@ import { agentArgs, agentPart } from './machine-parts.ts';
 const graceMs = 5000;
 
 /**
- * After the API server's URL has changed. The supervisor restarts a process whose flags change, but these read the URL
- * from a kubeconfig. `before`: what ran when the command began.
+ * Terminates the controllers, scheduler and node agent after the API server's URL changed, so that the
+ * supervisor restarts them. The supervisor only detects changed flags, and these components read the URL from
+ * a kubeconfig. `parts` lists the components that were running when the command started.
  */
 export async function restartClients({ parts }: PartsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(

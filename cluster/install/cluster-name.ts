@@ -1,2 +1,2 @@
-/** How a cluster is called that nobody has given a name. */
+/** The cluster name that `gantry server` uses if the user specifies none. */
 export const usualClusterName = 'gantry';
