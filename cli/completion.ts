@@ -1,14 +1,15 @@
 /**
- * `gantry __complete WORDS…`: what may stand in place of the last word, one candidate per line. The scripts
- * of `gantry completion` call it at every Tab. Commands and flags come from the command table, types and
- * names from the cluster; without a cluster there are none, and the shell offers files.
+ * `gantry __complete WORDS…`: prints the completions of the last word, one per line. The scripts from `gantry
+ * completion` call it on each Tab press. Commands and flags come from the command table, and resource types
+ * and names from the cluster. If the cluster is unavailable, no types or names are printed and the shell
+ * completes file names.
  */
 import type { CommandContext, CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
 import { commandContext, type World } from './context.ts';
 import type { Session } from './session.ts';
 
-/** More names than this help nobody, and would take time to fetch. */
+/** The maximum number of names to offer. A longer list is not useful and is slow to fetch. */
 const maximumNames = 500;
 
 interface Language {
@@ -16,14 +17,14 @@ interface Language {
   globalFlags: readonly CommandFlag[];
 }
 
-/** What the words before the cursor say. */
+/** The parsed command line before the cursor. */
 export interface Line {
   row?: CommandRow | undefined;
   /** The command's arguments so far. */
   operands: string[];
-  /** The flag whose value the last word is. */
+  /** The flag whose value is being completed, if any. */
   flag?: CommandFlag | undefined;
-  /** `--namespace`, `--context` and `--kubeconfig` as given. */
+  /** The values of global flags on the line, such as `--namespace`, `--context` and `--kubeconfig`. */
   globals: Record<string, string>;
   current: string;
 }
@@ -96,7 +97,7 @@ async function valuesOf({ flags }: CommandFlag, context: CommandContext): Promis
   return (await readKubeconfig(context.kubeconfigFiles)).contexts.map(({ name }) => name);
 }
 
-/** `get jo…`, `get jobs we…` or `get job/we…`. */
+/** Completes a resource type or an object name: `get jo…`, `get jobs we…` or `get job/we…`. */
 async function typesOrNames({ operands, current }: Line, session: Session): Promise<string[]> {
   const [type] = operands;
   if (current.includes('/')) return prefixedNames(current, session);
@@ -104,7 +105,7 @@ async function typesOrNames({ operands, current }: Line, session: Session): Prom
   return (await session.discovery.all()).map(({ plural }) => plural);
 }
 
-/** A task's name, or `job/we…`. */
+/** Completes a task name or a TYPE/NAME reference such as `job/we…`. */
 async function tasks(current: string, session: Session): Promise<string[]> {
   return current.includes('/') ? prefixedNames(current, session) : namesOf('tasks', session);
 }

@@ -1,4 +1,7 @@
-/** The world of a command: its output, clock and environment, and the way to the cluster of the current context. */
+/**
+ * Builds a command's context: its output, clock and environment, and the connection to the cluster of the
+ * current kubeconfig context.
+ */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -20,9 +23,9 @@ export interface World {
   signal: AbortSignal;
   stdin: () => Promise<Buffer>;
   terminal: Terminal;
-  /** Told by a command that needs more than a moment to end after Ctrl-C. */
+  /** Called by a command that needs extra time to exit after Ctrl-C. */
   endsWithin: (ms: number) => void;
-  /** `openSession`; tests have their own. */
+  /** Opens a session with the cluster. This is `openSession`, except in tests. */
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }
 
@@ -42,7 +45,7 @@ export function commandContext(world: World, options: GlobalOptions): CommandCon
 export async function openSession(context: CommandContext, options: GlobalOptions): Promise<Session> {
   const { kubeconfig } = options;
   if (kubeconfig !== undefined && !existsSync(kubeconfig))
-    throw new UsageError(`--kubeconfig: there is no file ${JSON.stringify(kubeconfig)}`);
+    throw new UsageError(`--kubeconfig: file ${JSON.stringify(kubeconfig)} does not exist`);
   const { loadClusterConfig } = await import('../client/access/kubeconfig.ts');
   const config = await loadClusterConfig(context.kubeconfigFiles, contextOf(options, context.env));
   const namespace = options.namespace ?? config.namespace;
@@ -100,11 +103,13 @@ function addressOf({
   };
 }
 
-/** Undefined: the current one. */
+/**
+ * Returns the kubeconfig context selected by --context or --name, or undefined to use the current context.
+ */
 function contextOf({ context, name }: GlobalOptions, env: World['env']): string | undefined {
   if (name === undefined) return context;
   if (context !== undefined)
-    throw new UsageError('--name and --context both choose a cluster: give one of them');
+    throw new UsageError('--name and --context are mutually exclusive: both select a cluster');
   return clusterNames(name, { home: homedir(), gantryHome: env['GANTRY_HOME'] || undefined }).contextName;
 }
 
@@ -112,7 +117,7 @@ function warn(io: Output, text: string): void {
   styled(io).err(`${coloured('Warning:', 'yellow', io)} ${printable(text, { isTerminal: true })}\n`);
 }
 
-/** One cache per server. */
+/** Returns the path of the discovery cache. Each server has its own. */
 function cacheFile(env: World['env'], server: string): string {
   const root = env['GANTRY_HOME'] ? join(env['GANTRY_HOME'], 'cache') : join(homedir(), '.cache', 'gantry');
   return join(root, server.replace(/^https?:\/\//, '').replace(/[^\w.-]/g, '_'), 'discovery.json');

@@ -1,11 +1,14 @@
-/** What kubectl's users type here and another command does: they are told which, instead of what is unknown. */
+/**
+ * Detects kubectl commands and flags that gantry does not implement, so that the error can point to kubectl
+ * instead of only reporting an unknown command.
+ */
 
 const onlyInKubectl = ['run', 'edit', 'replace', 'debug', 'taint', 'events', 'auth', 'proxy'];
 
-/** Flags of every command, whose value is no command. */
+/** Global flags that take a value. The value must not be mistaken for a command name. */
 const flagsWithValue = /^(--kubeconfig|--context|--name|--namespace|-n)$/;
 
-/** The whole message; undefined for everything that gantry does itself. */
+/** Returns an error message that points to kubectl, or undefined if the command is not kubectl-only. */
 export function doneElsewhere(words: readonly string[]): string | undefined {
   const plain = words.filter(
     (word, at) => !word.startsWith('-') && !flagsWithValue.test(words[at - 1] ?? ''),
@@ -23,5 +26,5 @@ export function doneElsewhere(words: readonly string[]): string | undefined {
 }
 
 function byKubectl(command: string): string {
-  return `unknown command '${command}': use 'kubectl ${command}', it works on this cluster`;
+  return `unknown command '${command}': use 'kubectl ${command}', which works with this cluster`;
 }

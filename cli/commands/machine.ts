@@ -11,7 +11,7 @@ import type { UpgradeFlags } from '../../cluster/upgrade/upgrade-cluster.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { untilInterrupted } from '../until-interrupted.ts';
 
-/** To end all processes in order. */
+/** The time allowed for shutting down all processes in order after Ctrl-C. */
 const endMs = 30_000;
 
 export const server: CommandFunction<ServerFlags> = (context, _args, flags) =>
@@ -28,13 +28,16 @@ export const upgrade: CommandFunction<UpgradeFlags> = async (context, _args, fla
   return run(context, {}, () => upgradeCluster(flags, { ...context, client, ask: requestNode }));
 };
 
-/** In the foreground, the command itself ends what it has started. */
+/**
+ * Runs `body` and handles Ctrl-C. With --foreground, the command stops the processes that it started before
+ * it exits.
+ */
 function run(
   context: CommandContext,
   { foreground }: Pick<MachineFlags, 'foreground'>,
   body: () => Promise<number>,
 ): Promise<number> {
-  if (!foreground) return untilInterrupted(body(), context, 'run the same command again to go on');
+  if (!foreground) return untilInterrupted(body(), context, 'run the same command again to continue');
   context.endsWithin(endMs);
   return body();
 }

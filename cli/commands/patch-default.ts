@@ -1,10 +1,14 @@
 /**
- * `gantry patch` without --type merges the items of a list by key, while earlier releases replaced the list. Finds the lists for
- * which this makes a difference, so that scripts written for those releases do not change their meaning unnoticed. Pure.
+ * `gantry patch` without --type merges list items by key, whereas earlier releases replaced the whole list.
+ * This module finds the lists where the results differ, so that scripts written for those releases get a
+ * warning instead of silently changing behavior. Has no side effects.
  */
 import { isDeepStrictEqual } from 'node:util';
 
-/** Paths of the lists in `patch` that differ between the results of a strategic merge patch and of a JSON merge patch. */
+/**
+ * Returns the paths of the lists in `patch` for which a strategic merge patch and a JSON merge patch give
+ * different results.
+ */
 export function differingLists(patch: unknown, results: readonly [unknown, unknown], path = ''): string[] {
   if (Array.isArray(patch)) return isDeepStrictEqual(...results) ? [] : [path];
   if (typeof patch !== 'object' || patch === null) return [];

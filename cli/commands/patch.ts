@@ -1,6 +1,6 @@
 /**
- * `gantry patch`: changes fields, written as JSON or YAML. Objects in lists are merged by their key, such as containers by
- * name; other lists are replaced. --type=merge replaces all lists.
+ * `gantry patch`: updates fields with a JSON or YAML patch. Lists of objects are merged by key (containers by
+ * name, for example), and other lists are replaced. --type=merge replaces all lists.
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -30,7 +30,7 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
   const session = await context.session();
   const objects = await namedObjects(args, session);
   const dryRun = parseDryRun(options.dryRun);
-  if (dryRun === 'client') throw new UsageError('a patch is computed by the server: use --dry-run=server');
+  if (dryRun === 'client') throw new UsageError('patches are applied by the server; use --dry-run=server');
   return eachReported(context, objects, async ({ resource, key }) => {
     const before = await session.client.get(resource, key);
     const parameters = {
@@ -53,7 +53,10 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
   });
 };
 
-/** What --type=merge would give, by a dry run, if the default type is another. Undefined too if the server would refuse it. */
+/**
+ * Dry-runs the patch with --type=merge and returns the result. Returns undefined if the patch did not default
+ * to strategic, or if the server rejects the dry run.
+ */
 async function withListsReplaced(
   client: Client,
   { resource, key }: Located,
@@ -66,7 +69,10 @@ async function withListsReplaced(
     .catch(() => undefined);
 }
 
-/** Custom kinds have no keys for their lists: there the list is replaced, unless that kind of patch was asked for. */
+/**
+ * Applies the patch. Custom resources do not support strategic merge patches, so this falls back to a merge
+ * patch unless the user specified --type.
+ */
 async function patched(
   client: Client,
   { resource, key }: Located,
@@ -82,13 +88,13 @@ async function patched(
 }
 
 type WantedPatch = Patch & {
-  /** The user named its type. */
+  /** Whether the user specified --type. */
   asked: boolean;
 };
 
 async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promise<WantedPatch> {
   if ((text === undefined) === (patchFile === undefined))
-    throw new UsageError(`give the patch with -p '{"spec":…}' or --patch-file`);
+    throw new UsageError(`specify the patch with either -p '{"spec":…}' or --patch-file`);
   const source = text ?? (await (await import('node:fs/promises')).readFile(patchFile ?? '', 'utf8'));
   const { fromYaml } = await import('../../operations/apply/yaml-text.ts');
   let body: unknown;
@@ -108,7 +114,7 @@ async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promis
       body: body as Record<string, unknown>,
       asked,
     };
-  throw new UsageError('want an object, or a list of operations with --type=json');
+  throw new UsageError('the patch must be an object, or a list of operations with --type=json');
 }
 
 function hasObjectsInLists(value: unknown): boolean {
@@ -121,5 +127,5 @@ function hasObjectsInLists(value: unknown): boolean {
 
 function parseSubresource(word: string | undefined): 'status' | 'scale' | 'resize' | undefined {
   if (word === undefined || word === 'status' || word === 'scale' || word === 'resize') return word;
-  throw new UsageError('--subresource: want status, scale or resize');
+  throw new UsageError('--subresource: expected status, scale or resize');
 }

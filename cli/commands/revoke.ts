@@ -1,4 +1,7 @@
-/** `gantry certificate revoke` and `revoked`: add to the list of revoked client certificates, and show it. */
+/**
+ * `gantry certificate revoke` adds entries to the list of revoked client certificates, and `revoked` prints
+ * that list.
+ */
 import { readFile } from 'node:fs/promises';
 import {
   type PresentedCertificate,
@@ -32,19 +35,20 @@ export interface RevokeOptions {
 }
 
 const secondMs = 1000;
-/** The API server, the controllers and the scheduler. */
+/** The user name prefix of the API server, the controllers and the scheduler. */
 const componentPrefix = 'system:gantry-';
 const adminName = 'gantry-admin';
 
 export const revoke: CommandFunction<RevokeOptions> = async (context, files, { user: users = [], force }) => {
   if (files.length + users.length === 0)
-    throw new UsageError('name a kubeconfig or certificate file, or a user with --user');
+    throw new UsageError('specify a kubeconfig or certificate file, or a user with --user');
   const certificates = await Promise.all(files.map(certificateIn));
   const { client, clientCertificate } = await context.session();
   const nowMs = await serverTimeMs(client);
   const added: Revocation[] = [
     ...certificates.map((pem) => revocationOf(pem, nowMs)),
-    // Certificates have whole seconds; the next one covers what is signed while this command runs.
+    // Certificate times have one-second resolution. Adding a second also covers certificates issued while
+    // this command runs.
     ...users.map((user) => ({ user, revokedAt: timestamp(nowMs + secondMs) })),
   ];
   if (!force) refuseLockout(added, clientCertificate);
@@ -54,12 +58,12 @@ export const revoke: CommandFunction<RevokeOptions> = async (context, files, { u
     ...Object.fromEntries(expired.map(([key]) => [key, null])),
     ...Object.fromEntries(added.map((revocation) => [revocationKey(revocation), revocation])),
   });
-  // A certificate that the next command asks for must be newer than the revocation.
+  // Wait, so that a certificate requested by the next command is newer than the revocation.
   if (users.length > 0) await sleep(context.clock, 2 * secondMs, context.signal);
   for (const revocation of added) context.io.out(`revoked ${describe(revocation)}\n`);
   if (added.some(({ user }) => user === adminName))
     context.io.err(
-      "Run 'gantry certificate renew-admin' on each server whose admin.kubeconfig is revoked now.\n",
+      "Run 'gantry certificate renew-admin' on each server whose admin.kubeconfig was revoked.\n",
     );
   return 0;
 };
@@ -69,7 +73,7 @@ export const listRevoked: CommandFunction = async (context) => {
   const rows = [...new Revocations(await readCredentialsRecord(client)).entries]
     .sort(([, left], [, right]) => left.revokedAt.localeCompare(right.revokedAt))
     .map(([key, { user, serial = '<all>', revokedAt }]) => [user, serial, revokedAt, key]);
-  if (rows.length === 0) context.io.err('No certificate is revoked.\n');
+  if (rows.length === 0) context.io.err('No revoked certificates found.\n');
   else context.io.out(formatTable([['USER', 'SERIAL', 'REVOKED', 'KEY'], ...rows]));
   return 0;
 };
@@ -80,7 +84,10 @@ function describe({ user, serial, revokedAt }: Revocation): string {
     : `all certificates of ${user} issued until ${revokedAt}`;
 }
 
-/** This machine's clock may differ from that of the servers, which sign the certificates. */
+/**
+ * Returns the API server's current time. The servers sign the certificates, and the local clock may differ
+ * from theirs.
+ */
 async function serverTimeMs(client: Client): Promise<number> {
   const draft = { metadata: { namespace: systemNamespace, generateName: 'time-' } };
   const { metadata } = await client.create(ConfigMap, draft, { dryRun: true });
@@ -106,7 +113,7 @@ function refuseLockout(added: readonly Revocation[], ownCertificate: string | un
     if (user.startsWith(componentPrefix))
       throw new ApiError(
         'Conflict',
-        `${user} is a component of the cluster and would stop working; 'gantry certificate rotate-ca' replaces its certificate, or add --force`,
+        `${user} is a cluster component and would stop working; replace its certificate with 'gantry certificate rotate-ca', or add --force`,
       );
     if (user === own?.commonName && (serial === undefined || serial === own.serialNumber))
       throw new ApiError(
@@ -116,14 +123,14 @@ function refuseLockout(added: readonly Revocation[], ownCertificate: string | un
   }
 }
 
-/** The PEM of the client certificate in a certificate file or a kubeconfig. */
+/** Returns the PEM client certificate from a certificate file or a kubeconfig. */
 async function certificateIn(file: string): Promise<string> {
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
-    throw new UsageError(`${file} cannot be read: ${messageOf(error)}`);
+    throw new UsageError(`cannot read ${file}: ${messageOf(error)}`);
   });
   const [pem = await certificateOfKubeconfig(file)] = certificatesIn(text);
   if (readCertificate(pem).ca)
-    throw new UsageError(`${file} is the certificate of a CA; 'gantry certificate rotate-ca' replaces that`);
+    throw new UsageError(`${file} is a CA certificate; replace it with 'gantry certificate rotate-ca'`);
   return pem;
 }
 
@@ -138,6 +145,6 @@ async function certificateOfKubeconfig(file: string): Promise<string> {
   const pem = material(user['client-certificate-data'], user['client-certificate']);
   if (pem !== undefined) return pem;
   throw new UsageError(
-    `${file} has no client certificate; docs/security/credentials.md says how to revoke a token`,
+    `${file} has no client certificate; to revoke a token, see docs/security/credentials.md`,
   );
 }

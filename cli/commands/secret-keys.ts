@@ -1,4 +1,7 @@
-/** `gantry key …`: the keys that the cluster's Secrets are encrypted with. Only `key save` shows any, and only to a file. */
+/**
+ * `gantry key …`: manages the keys that encrypt the cluster's Secrets. Only `key save` exposes key material,
+ * and only to a file.
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -10,9 +13,9 @@ const path = '/secret-keys';
 
 interface KeysAnswer {
   keys: { id: string; made: string; secrets: number; versions: number }[];
-  /** How many Secrets are not encrypted. */
+  /** The number of Secrets that are not encrypted. */
   plain: number;
-  /** `namespace/name` */
+  /** The Secrets whose encryption key is missing, as `namespace/name`. */
   unreadable: string[];
   problem?: string;
 }
@@ -31,15 +34,18 @@ export const listKeys: CommandFunction = async (context) => {
   context.io.out(formatTable([['ID', 'AGE', 'USE', 'SECRETS', 'PAST VERSIONS'], ...rows]));
   if (problem) context.io.out(`\n${problem}\n`);
   if (plain > 0) context.io.out(`\n${plain} Secrets are not encrypted yet.\n`);
-  if (unreadable.length > 0) context.io.out(`\nThe key is lost of: ${unreadable.join(', ')}\n`);
+  if (unreadable.length > 0)
+    context.io.out(`\nCannot decrypt these Secrets because their key is missing: ${unreadable.join(', ')}\n`);
   return 0;
 };
 
 export const rotateKeys: CommandFunction = async (context) => {
   const { client } = await context.session();
   const { id } = (await client.raw(path, { method: 'POST' })) as { id: string };
-  context.io.out(`key ${id} encrypts Secrets from now on; those that there are follow in the background\n`);
-  context.io.err("keep a copy elsewhere, for backups: 'gantry key save <file>'\n");
+  context.io.out(`key ${id} now encrypts Secrets; existing Secrets are re-encrypted in the background\n`);
+  context.io.err(
+    "Backups do not include the key. Export it with 'gantry key save <file>' and store it separately.\n",
+  );
   return 0;
 };
 
@@ -47,9 +53,9 @@ export const saveKeys: CommandFunction = async (context, [file = '']) => {
   const { client } = await context.session();
   const chunks: Buffer[] = [];
   for await (const chunk of client.stream(`${path}/content`, context.signal)) chunks.push(chunk);
-  // A file that is there may be open to others, and keys of another cluster.
+  // Never overwrite a file: it may be readable by other users, or hold the keys of another cluster.
   await writeFile(file, Buffer.concat(chunks), { mode: 0o600, flag: 'wx' }).catch(unusable);
-  context.io.out(`${file}: whoever has it and a backup can read all Secrets\n`);
+  context.io.out(`keys saved to ${file}; anyone with this file and a backup can read all Secrets\n`);
   return 0;
 };
 
@@ -58,10 +64,10 @@ export const addKeys: CommandFunction = async (context, [file = '']) => {
   const body = await readFile(file).catch(unusable);
   const call = { method: 'POST', body, contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
-  context.io.out(`Secrets that are encrypted with ${added.join(', ')} can be read now\n`);
+  context.io.out(`Secrets encrypted with ${added.join(', ')} can now be read\n`);
   return 0;
 };
 
 function unusable(error: unknown): never {
-  throw new UsageError(`the file cannot be used: ${messageOf(error)}`);
+  throw new UsageError(`cannot use the key file: ${messageOf(error)}`);
 }

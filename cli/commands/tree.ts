@@ -1,4 +1,7 @@
-/** `gantry tree`: an object and everything it owns, with what is wrong where. */
+/**
+ * `gantry tree`: prints an object and its dependents as a tree, with the status of each and the reason for
+ * any problem.
+ */
 import { names } from '../../api/kinds/names.ts';
 import { Event } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -14,7 +17,7 @@ import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 
-/** Of one owner; more are counted. */
+/** The maximum number of dependents listed per owner. The rest are shown as a count. */
 const maxShown = 50;
 
 export const tree: CommandFunction = async (context, args) => {
@@ -31,7 +34,7 @@ export const tree: CommandFunction = async (context, args) => {
   });
 };
 
-/** An object with what `get` says of it. */
+/** An object with its Status and Why columns from `gantry get`. */
 interface Shown {
   name: string;
   metadata: ObjectMeta;
@@ -50,13 +53,13 @@ async function shownObjects(session: Session, query: Query): Promise<Shown[]> {
   });
 }
 
-/** By the uid of their owners. */
+/** Dependent objects, keyed by the uid of their owner. */
 type Owned = Map<string, Shown[]>;
 
-/** All objects of the namespace (or everywhere) that have owners. */
+/** Returns all objects that have owners, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
   const scope = namespace === undefined ? {} : { namespace };
-  // What is stored can be watched. Pods are the tasks once more, and events belong to nobody.
+  // Only stored resources support watch. Skip Pods, which duplicate Tasks, and Events, which have no owners.
   const isAsked = ({ kind, namespaced, verbs }: ApiResource): boolean =>
     verbs.includes('watch') && (namespaced || !namespace) && ![names.Pod.kind, Event.kind].includes(kind);
   const resources = (await session.discovery.all()).filter(isAsked);
@@ -69,7 +72,7 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
     ),
   );
   const owned: Owned = new Map();
-  // A kind that is served in several versions comes several times.
+  // Deduplicate by uid, because a kind served in several API versions is listed once per version.
   const byUid = new Map(lists.flat().map((object) => [object.metadata.uid, object]));
   for (const object of byUid.values()) {
     for (const { uid } of object.metadata.ownerReferences ?? []) {
@@ -83,7 +86,10 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
 
 interface Place {
   owned: Owned;
-  /** What stands left of the object, and of those it owns. */
+  /**
+   * The tree-drawing prefixes for this object's line (`before`) and for the lines of its dependents
+   * (`beforeOwned`).
+   */
   before: string;
   beforeOwned: string;
 }
@@ -96,7 +102,7 @@ function* branches(
   yield [`${before}${name}`, status, age(metadata.creationTimestamp, nowMs), why];
   const { uid = '' } = metadata;
   const children = owned.get(uid) ?? [];
-  // Owners may go round in a circle.
+  // Visit each owner only once, because owner references can form a cycle.
   owned.delete(uid);
   for (const [index, child] of children.slice(0, maxShown).entries()) {
     const isLast = index === children.length - 1;

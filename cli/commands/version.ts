@@ -1,4 +1,4 @@
-/** `gantry version`: of this program, and of the server when there is one. */
+/** `gantry version`: prints the client version and, unless --client is set, the server version. */
 
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
@@ -24,7 +24,7 @@ export const version: CommandFunction<VersionOptions> = async ({ io, session }, 
   if (options.output === 'json') io.out(`${JSON.stringify(versions, null, 2)}\n`);
   else if (options.output === 'yaml')
     io.out((await import('../../operations/apply/yaml-text.ts')).toYaml(versions));
-  else if (options.output !== undefined) throw new UsageError('-o: want json or yaml');
+  else if (options.output !== undefined) throw new UsageError('-o: expected json or yaml');
   else {
     io.out(`Client: ${clientVersion}\n`);
     if (versions.serverVersion) io.out(`Server: ${versions.serverVersion.gitVersion}\n`);

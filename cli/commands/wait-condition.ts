@@ -1,4 +1,6 @@
-/** `wait --for=…`: what is waited for, and whether an object satisfies it. Pure. */
+/**
+ * Parses the conditions of `wait --for=…` and checks whether an object satisfies them. Has no side effects.
+ */
 import type { Condition } from '../../api/meta/conditions.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -6,22 +8,25 @@ import { evaluate, valueText } from '../output/jsonpath.ts';
 import { parsePath } from '../output/jsonpath-parser.ts';
 
 export interface WaitCondition {
-  /** For messages: `condition Ready`. */
+  /** The condition as shown in messages, such as `condition Ready`. */
   text: string;
-  /** How its coming true is told: `condition met`, `deleted`, `created`. */
+  /** The text printed when the condition is met: `condition met`, `deleted` or `created`. */
   met: string;
-  /** Whether the object may be absent at first. */
+  /** Whether the object is allowed not to exist when the wait starts. */
   mayBeAbsent: boolean;
   holds: (object: AnyObject | undefined) => boolean;
 }
 
-/** The first of several to hold is enough. Throws UsageError. */
+/**
+ * Parses several conditions into one that is met when any of them is. Throws UsageError if there are none or
+ * one is invalid.
+ */
 export function parseWaitConditions(texts: readonly string[]): WaitCondition {
   const conditions = texts.map(parseWaitCondition);
   const [first] = conditions;
   if (first === undefined)
     throw new UsageError(
-      "say what for: --for=condition=Ready, --for=delete, --for=jsonpath='{.status.phase}'=Running",
+      "specify a condition, such as --for=condition=Ready, --for=delete or --for=jsonpath='{.status.phase}'=Running",
     );
   if (conditions.length === 1) return first;
   return {
@@ -42,7 +47,7 @@ export function parseWaitCondition(text: string): WaitCondition {
   if (type === 'condition') return conditionHolds(rest ?? '');
   if (type === 'jsonpath') return jsonPathHolds(rest ?? '');
   throw new UsageError(
-    `--for: want delete, create, condition=NAME[=VALUE] or jsonpath='{PATH}'[=VALUE], not ${JSON.stringify(text)}`,
+    `--for: expected delete, create, condition=NAME[=VALUE] or jsonpath='{PATH}'[=VALUE], got ${JSON.stringify(text)}`,
   );
 }
 
@@ -62,7 +67,10 @@ function conditionHolds(text: string): WaitCondition {
   };
 }
 
-/** A condition derived from an older spec says nothing about this one. */
+/**
+ * Returns whether the condition reflects the object's current generation. A condition computed from an older
+ * spec is stale.
+ */
 function isCurrent({ observedGeneration }: Condition, object: AnyObject | undefined): boolean {
   const { generation } = object?.metadata ?? {};
   return observedGeneration === undefined || generation === undefined || observedGeneration >= generation;

@@ -1,4 +1,4 @@
-/** `gantry wait`: until a condition holds of every named or selected object. */
+/** `gantry wait`: waits until every named or selected object meets a condition. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
@@ -44,7 +44,7 @@ async function waitForOne({ context, session, target, condition, deadlineMs }: W
   const { io, clock, signal } = context;
   const { resource, key } = target;
   const shown = shownName(resource, key.name);
-  // A name that never was is a mistake, not something to wait for.
+  // Fail immediately if the object does not exist, since the name is probably wrong.
   if (!condition.mayBeAbsent) await session.client.get(resource, key);
   let existed = false;
   await firstMatch({ client: session.client, clock, signal }, target, {

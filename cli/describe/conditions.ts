@@ -1,4 +1,4 @@
-/** Conditions and events as tables, common to all descriptions. */
+/** Formats the Conditions and Events tables that all `gantry describe` output shares. */
 import type { Event } from '../../api/kinds/resources.ts';
 import type { Condition } from '../../api/meta/conditions.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -16,7 +16,7 @@ export function conditionEntries(conditions: readonly Condition[] = [], nowMs: n
   return [{ key: 'Conditions', rows: [['TYPE', 'STATUS', 'SINCE', 'REASON', 'MESSAGE'], ...rows] }];
 }
 
-/** Oldest first: what happened last stands at the end of the screen. */
+/** Returns the Events table, oldest first, so that the latest event is at the bottom of the screen. */
 export function eventEntries(events: readonly Event[], nowMs: number): Entry[] {
   if (events.length === 0) return [{ key: 'Events', value: '<none>' }];
   const sorted = [...events].sort(byTime);
@@ -30,7 +30,10 @@ export function eventEntries(events: readonly Event[], nowMs: number): Entry[] {
   return [{ key: 'Events', rows: [['TYPE', 'REASON', 'AGE', 'FROM', 'MESSAGE'], ...rows] }];
 }
 
-/** Times have whole seconds; within one, the order of the writes says more than that of the names. */
+/**
+ * Orders events by time. Timestamps have one-second resolution, so ties are broken by resourceVersion (write
+ * order).
+ */
 function byTime(left: Event, right: Event): number {
   const byVersion = (left.metadata.resourceVersion ?? '').localeCompare(
     right.metadata.resourceVersion ?? '',

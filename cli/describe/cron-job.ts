@@ -1,4 +1,4 @@
-/** A cron job field by field; whom it told of what as a table. */
+/** Describes a CronJob field by field, with its notifications as a table. */
 import type { CronJob } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { describeAny } from './generic.ts';

@@ -1,4 +1,4 @@
-/** A framework as an outline: who speaks for it, what it may do, what it is offered, and its tasks. */
+/** Describes a Mesos Framework: its scheduler, roles, capabilities, offers and tasks. */
 import type { Framework, Offer, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -26,7 +26,7 @@ export function describeFramework(framework: Framework, { tasks, offers, nowMs }
     ...line('Roles', spec.roles.map((role) => roleText(role, status)).join(', ')),
     ...line('Capabilities', spec.capabilities.join(', ') || undefined),
     ...line('Failover timeout', `${spec.failoverTimeoutSeconds}s`),
-    ...line('Running', `${open} of ${tasks.length} tasks have not ended`),
+    ...line('Running', `${open} of ${tasks.length} tasks are active`),
     { key: 'Offers', rows: offerRows(offers, nowMs) },
     ...taskEntries(tasks, nowMs),
   ];
@@ -38,7 +38,7 @@ function schedulerText({ spec, status }: Framework): string {
 }
 
 function roleText(role: string, { suppressedRoles = [] }: Framework['status']): string {
-  return suppressedRoles.includes(role) ? `${role} (wants no offers)` : role;
+  return suppressedRoles.includes(role) ? `${role} (offers suppressed)` : role;
 }
 
 function offerRows(offers: readonly Offer[], nowMs: number): string[][] {

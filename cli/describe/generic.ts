@@ -1,9 +1,12 @@
-/** Any object as an outline: its metadata, and spec and status field by field. For kinds without a describer of their own. */
+/**
+ * Describes any object: its metadata, then its spec and status field by field. Used for kinds without their
+ * own describer.
+ */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { secretSizes } from '../../operations/objects/secret-sizes.ts';
 import { type Entry, line, moment, optionalSection, pairs } from './outline.ts';
 
-/** What every description begins with. */
+/** Returns the metadata lines that start every description. */
 export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): Entry[] {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   return [
@@ -31,7 +34,7 @@ export function describeAny(object: AnyObject, nowMs: number): Entry[] {
   return [...metadataEntries(object, nowMs), ...line('API version', apiVersion), ...valueEntries(shown)];
 }
 
-/** The fields of a value, under the names the API gives them. */
+/** Returns an entry for each field of `value`, under its API field name. */
 export function valueEntries(value: Record<string, unknown>): Entry[] {
   return Object.entries(value).flatMap(([key, field]) => fieldEntries(key, field));
 }

@@ -1,4 +1,4 @@
-/** What `gantry describe` says of the size of a job's tasks. */
+/** The section of `gantry describe job` that shows the recommended resource requests for the job's tasks. */
 
 import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job } from '../../api/kinds/jobs/job.ts';
@@ -12,18 +12,18 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
     ({ name, target, lowerBound, upperBound }): Entry => ({
       key: name,
       entries: [
-        ...line('Should request', amounts(target)),
-        ...line('At least', amounts(lowerBound)),
-        ...line('At most', amounts(upperBound)),
+        ...line('Recommended requests', amounts(target)),
+        ...line('Lower bound', amounts(lowerBound)),
+        ...line('Upper bound', amounts(upperBound)),
       ],
     }),
   );
   const { since, enoughSince, scaledBy } = recommendation;
-  return optionalSection('Right size', [
+  return optionalSection('Vertical autoscaling', [
     ...line('Mode', sizingOf(job)?.mode ?? 'Recommend'),
-    ...line('Watched since', moment(since, nowMs)),
-    ...line('Enough evidence', moment(enoughSince, nowMs) ?? 'not yet'),
-    ...line('Stays as it is', scaledBy && `${scaledBy.join(' and ')}: the number of tasks follows the use`),
+    ...line('Observed since', moment(since, nowMs)),
+    ...line('Enough data', moment(enoughSince, nowMs) ?? 'not yet'),
+    ...line('Not resized', scaledBy && `${scaledBy.join(' and ')}: used for horizontal autoscaling`),
     ...optionalSection('Containers', containers),
   ]);
 }

@@ -1,4 +1,4 @@
-/** A job as an outline: what it wants, how far it is, its template and its tasks. */
+/** Describes a Job: its desired state, progress, template and tasks. */
 
 import type { Job } from '../../api/kinds/jobs/job.ts';
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
@@ -14,7 +14,7 @@ import { notificationEntries } from './notifications.ts';
 import { type Entry, line, moment, section } from './outline.ts';
 import { amounts } from './task.ts';
 
-/** More tasks than these are counted, not listed. */
+/** The maximum number of tasks listed. The rest are shown as a count. */
 const maxTasks = 50;
 
 export function describeJob(job: Job, tasks: readonly Task[], nowMs: number): Entry[] {
@@ -41,10 +41,10 @@ function serviceEntries(job: Job, nowMs: number): Entry[] {
   return [
     ...line(
       spec.type === 'PerNode' ? 'Nodes' : 'Replicas',
-      `${wantedTasks(job)} wanted, ${replicas} there, ${readyReplicas} ready, ${updatedReplicas} up to date${unknown > 0 ? `, ${unknown} unheard of` : ''}`,
+      `${wantedTasks(job)} desired, ${replicas} current, ${readyReplicas} ready, ${updatedReplicas} up to date${unknown > 0 ? `, ${unknown} unknown` : ''}`,
     ),
     ...(spec.scale ? [{ key: 'Scale', value: scaleLines(job, nowMs) }] : []),
-    ...line('Update', `at most ${spec.update.maxUnavailable} unavailable, ${spec.update.maxSurge} extra`),
+    ...line('Update', `${spec.update.maxUnavailable} max unavailable, ${spec.update.maxSurge} max surge`),
   ];
 }
 
@@ -85,7 +85,7 @@ function templateEntries({ spec: { template } }: Job): Entry[] {
   return [...valueEntries(rest), ...section('Containers', containerEntries)];
 }
 
-/** Also of what else has tasks. */
+/** Returns the Tasks table. Also used for other kinds that own tasks. */
 export function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
   if (tasks.length === 0) return [{ key: 'Tasks', value: '<none>' }];
   const rows = [...tasks]

@@ -1,4 +1,4 @@
-/** A node pool as an outline: what it has and is to have, and where each of its machines is. */
+/** Describes a NodePool: its current and desired size, and the phase of each of its machines. */
 import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -12,16 +12,16 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
   const { labels, taints, cpu, memory, resources } = spec.template;
   return [
     ...metadataEntries(pool, nowMs),
-    ...line('Nodes', `${status.nodes} of ${wantedNodes(pool)} wanted, ${status.ready} ready`),
+    ...line('Nodes', `${status.nodes} of ${wantedNodes(pool)} desired, ${status.ready} ready`),
     ...line('Allowed', `${spec.min} to ${spec.max}, ${spec.warm} of them warm`),
     ...line('Reason', status.reason),
-    ...line('Each has', amounts({ cpu, memory, ...resources })),
+    ...line('Node resources', amounts({ cpu, memory, ...resources })),
     ...line('Node labels', wordsOf(labels)),
     ...line('Node taints', taints.map(({ key, effect }) => `${key}:${effect}`).join(', ') || undefined),
-    ...line('Fetched by', providerOf(spec.provision)),
-    ...line('Returned by', providerOf(spec.release)),
+    ...line('Provisioned by', providerOf(spec.provision)),
+    ...line('Deprovisioned by', providerOf(spec.release)),
     ...line('Idle after', spec.idleAfter),
-    ...line('Next try', status.retryTime),
+    ...line('Next retry', status.retryTime),
     { key: 'Machines', rows: machineRows(status.machines ?? [], nowMs) },
     ...conditionEntries(status.conditions, nowMs),
   ];

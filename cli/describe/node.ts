@@ -1,4 +1,4 @@
-/** A node as an outline: what it is, what it has, and which tasks have how much of it. */
+/** Describes a Node: its system information, its capacity, and the resources allocated to each task. */
 
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
@@ -37,7 +37,7 @@ export function describeNode(node: Node, tasks: readonly Task[], nowMs: number):
   ];
 }
 
-/** Ended tasks have given back what they had. */
+/** Returns whether the task still holds resources. A finished task has released them. */
 function holdsResources({ status }: Task): boolean {
   return !isTerminal(status.phase);
 }
@@ -84,7 +84,7 @@ function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
       metadata.namespace ?? '',
       metadata.name,
       status.phase,
-      spec.lent ? `${requests} (lent)` : requests,
+      spec.lent ? `${requests} (reclaimed)` : requests,
       age(metadata.creationTimestamp, nowMs),
     ];
   });

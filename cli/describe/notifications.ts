@@ -1,9 +1,9 @@
-/** Who was told what of an object, and how that ended. */
+/** Describes the notifications sent for an object: their recipients and delivery results. */
 import type { Notification } from '../../api/kinds/alerts/notify.ts';
 import { age } from '../../lib/terminal/age.ts';
 import type { Entry } from './outline.ts';
 
-/** Oldest first, as events. */
+/** Returns the Notifications table, oldest first like the Events table. */
 export function notificationEntries(notifications: readonly Notification[] = [], nowMs: number): Entry[] {
   if (notifications.length === 0) return [];
   const rows = notifications.map((each) => [
@@ -19,7 +19,7 @@ export function notificationEntries(notifications: readonly Notification[] = [],
 function outcome({ state, attempts = 0, lastAttemptTime, error }: Notification, nowMs: number): string {
   const last = lastAttemptTime === undefined ? '' : ` ${age(lastAttemptTime, nowMs)} ago`;
   if (state === 'Sent') return `sent${last}${error === undefined ? '' : `, but ${error}`}`;
-  if (attempts === 0) return state === 'GivenUp' ? `given up: ${error}` : 'about to be sent';
+  if (attempts === 0) return state === 'GivenUp' ? `abandoned: ${error}` : 'about to be sent';
   const tries = attempts === 1 ? `tried${last}` : `tried ${attempts} times, last${last}`;
-  return `${state === 'GivenUp' ? 'given up' : 'not sent yet'}, ${tries}: ${error}`;
+  return `${state === 'GivenUp' ? 'abandoned' : 'not sent yet'}, ${tries}: ${error}`;
 }

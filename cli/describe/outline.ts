@@ -1,37 +1,37 @@
 /**
- * Descriptions as text: `Key:   value` lines, nested by two spaces, values of one level in one column.
- * The describers say what; this says where it stands.
+ * Formats descriptions as text: `Key: value` lines, indented by two spaces per level, with the values of each
+ * level aligned. The describers provide the content, and this module does the layout.
  */
 import { humanDuration } from '../../lib/duration.ts';
 
-/** A line, or a heading with lines under it. `rows` is a table. */
+/** A key with a value, a heading with nested entries, or a heading with a table (`rows`). */
 export type Entry =
   | { key: string; value: string | readonly string[] }
   | { key: string; entries: readonly Entry[] }
   | { key: string; rows: readonly (readonly string[])[] };
 
-/** A line; undefined values give no line. */
+/** Returns a `Key: value` entry, or no entry if the value is undefined or null. */
 export function line(key: string, value: string | number | boolean | undefined | null): Entry[] {
   return value === undefined || value === null ? [] : [{ key, value: String(value) }];
 }
 
-/** A heading with what stands under it; `<none>` when that is nothing. */
+/** Returns a heading with nested entries, or with `<none>` if there are no entries. */
 export function section(key: string, entries: readonly Entry[]): Entry[] {
   return entries.length === 0 ? [{ key, value: '<none>' }] : [{ key, entries }];
 }
 
-/** Like `section`, left out when empty. */
+/** Like `section`, but omits the heading if there are no entries. */
 export function optionalSection(key: string, entries: readonly Entry[]): Entry[] {
   return entries.length === 0 ? [] : [{ key, entries }];
 }
 
-/** The pairs of a map under one heading, one per line: labels, annotations. */
+/** Returns a heading with one `key=value` line per map entry, as used for labels and annotations. */
 export function pairs(key: string, map: Readonly<Record<string, string>> = {}): Entry[] {
   const lines = Object.entries(map).map(([name, value]) => `${name}=${value}`);
   return [{ key, value: lines.length === 0 ? '<none>' : lines.sort() }];
 }
 
-/** `2024-01-01T00:00:00Z (5m ago)`. */
+/** Formats a timestamp with its age: `2024-01-01T00:00:00Z (5m ago)`. */
 export function moment(timestamp: string | undefined | null, nowMs: number): string | undefined {
   if (!timestamp) return undefined;
   return `${timestamp} (${humanDuration(nowMs - Date.parse(timestamp))} ago)`;

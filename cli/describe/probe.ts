@@ -1,4 +1,4 @@
-/** A probe: what it asks, how it is answered, and what is left of its objective. */
+/** Describes a Probe: its check, its results, and the remaining error budget of its objective. */
 import {
   answersIn,
   availabilityIn,
@@ -30,27 +30,31 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
   });
   return [
     ...metadataEntries(probe, nowMs),
-    ...section('Asks', valueEntries(asked)),
+    ...section('Check', valueEntries(asked)),
     ...line('State', stateOf(probe, nowMs)),
     ...line('Since', moment(status.since, nowMs)),
     ...line('As of', asOf(probe, nowMs)),
     ...line('Why', status.message),
     ...line('Latency', latency === undefined ? undefined : `${latency}ms`),
-    ...line('Certificate', status.certificateEndTime && `ends at ${status.certificateEndTime}`),
+    ...line('Certificate', status.certificateEndTime && `expires at ${status.certificateEndTime}`),
     ...line(
       'Objective',
-      left === undefined ? undefined : `${spec.objective} over 30 days, ${percent(left)} of the budget left`,
+      left === undefined
+        ? undefined
+        : `${spec.objective} over 30 days, ${percent(left)} of the error budget left`,
     ),
     { key: 'Availability', rows: [['WINDOW', 'SHARE', 'GOOD', 'BAD'], ...rows] },
     ...notificationEntries(status.notifications, nowMs),
   ];
 }
 
-/** Of the answers between, none is news. */
+/**
+ * Formats the time of the last recorded probe. Later probes may have run, but they did not change the state.
+ */
 function asOf({ spec, status }: Probe, nowMs: number): string | undefined {
   const written = moment(status.lastProbeTime, nowMs);
   return (
     written &&
-    `${written}; asked every ${spec.periodSeconds}s, written once a minute or when the state changes`
+    `${written}; probed every ${spec.periodSeconds}s, recorded once a minute or when the state changes`
   );
 }

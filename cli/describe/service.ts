@@ -1,4 +1,4 @@
-/** A service as an outline: under which names and addresses which endpoints are reached. */
+/** Describes a Service: its addresses, ports and endpoints. */
 
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
@@ -7,7 +7,7 @@ import { answeringNodeAnnotation } from '../../api/kinds/services/load-balancer.
 import { metadataEntries } from './generic.ts';
 import { type Entry, line, pairs } from './outline.ts';
 
-/** `slices` are all of the service. */
+/** Returns the description of a Service. `slices` are all of its EndpointSlices. */
 export function describeService(service: Service, slices: readonly EndpointSlice[], nowMs: number): Entry[] {
   const { spec } = service;
   return [
@@ -30,7 +30,7 @@ function outsideText(service: Service): string | undefined {
   const ingress = status.loadBalancer?.ingress ?? [];
   const node = metadata.annotations?.[answeringNodeAnnotation];
   const addresses = ingress.map(({ ip, hostname }) => ip ?? hostname).join(', ');
-  const balanced = addresses === '' ? 'none yet' : `${addresses}${node ? `, for which ${node} answers` : ''}`;
+  const balanced = addresses === '' ? 'none yet' : `${addresses}${node ? `, announced by ${node}` : ''}`;
   return [balanced, ...others].join(', ');
 }
 
@@ -57,6 +57,6 @@ function endpointRows(slices: readonly EndpointSlice[]): string[][] {
 }
 
 function stateOf({ conditions: { ready = true, terminating = false } }: Endpoint): string {
-  if (terminating) return 'ending';
+  if (terminating) return 'terminating';
   return ready ? 'ready' : 'not ready';
 }

@@ -1,4 +1,4 @@
-/** A task as an outline: where it is, what its containers do, and, when it waits, why. */
+/** Describes a Task: its node, the state of its containers and, if it is pending, the reason. */
 import type { ContainerState, ContainerStatus, Pending, Task } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { conditionEntries } from './conditions.ts';
@@ -32,7 +32,7 @@ function priorityText({ spec: { priority, priorityClassName } }: Task): string |
   return priorityClassName ? `${priority} (${priorityClassName})` : String(priority);
 }
 
-/** The answer to "why is it not running?", in the order a person asks. */
+/** Returns the Pending section, which explains why the task is not running, starting with the summary. */
 function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
   if (!pending) return [];
   const { reason, message, since, nodes, closest } = pending;
@@ -52,7 +52,9 @@ function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
           })),
         )
       : []),
-    ...(closest ? line('Closest node', `${closest.node}: ${short.join(', ') || 'nothing short'}`) : []),
+    ...(closest
+      ? line('Closest node', `${closest.node}: ${short.join(', ') || 'no resource shortage'}`)
+      : []),
   ]);
 }
 
@@ -135,7 +137,7 @@ export function amounts(list: Readonly<Record<string, string>> = {}): string | u
   return texts.length === 0 ? undefined : texts.join(', ');
 }
 
-/** A word as a shell would need it: only what is not plain is quoted. */
+/** Quotes an argument for a shell, but only if it contains special characters. */
 function shellWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
