@@ -45,7 +45,10 @@ export interface AuditPolicy {
   omitManagedFields?: boolean;
 }
 
-/** docs/security/audit.md prints it. It records no bodies, and therefore no Secret values and no tokens. */
+/**
+ * The default policy, which is also listed in docs/security/audit.md. It records no request or response
+ * bodies, and therefore no Secret values and no tokens.
+ */
 export const defaultAuditPolicy: AuditPolicy = {
   omitStages: ['RequestReceived'],
   rules: [
@@ -55,7 +58,7 @@ export const defaultAuditPolicy: AuditPolicy = {
   ],
 };
 
-/** What rules are matched against. */
+/** The request attributes that audit rules are matched against. */
 export interface AuditAttributes {
   /** The authenticated user: impersonation does not change which rule applies. */
   user: User;
@@ -87,7 +90,10 @@ function matchesUrl(pattern: string, path: string): boolean {
   return pattern.endsWith('*') ? path.startsWith(pattern.slice(0, -1)) : path === pattern;
 }
 
-/** '' for cluster-scoped requests. A Namespace is in itself, as in Kubernetes. */
+/**
+ * Returns the namespace of the request, or '' for a cluster-scoped request. As in Kubernetes, a request for a
+ * Namespace object counts as a request in that namespace.
+ */
 function namespaceOf({ namespace, group, resource, name }: ResourcePath): string {
   return namespace ?? (group === '' && resource === names.Namespace.plural ? (name ?? '') : '');
 }
@@ -98,7 +104,7 @@ function matchesResource(listed: GroupResources, path: ResourcePath): boolean {
   const { Pod, Task } = names;
   if (path.resource === Pod.plural && path.group === Pod.group)
     return matchesAs(listed, path, Task.group, Task.plural);
-  // A rule for the whole core group is not about Gantry's own kinds.
+  // A rule that covers the whole core API group does not match Gantry's own kinds.
   const isTask = path.resource === Task.plural && path.group === Task.group;
   return isTask && !!listed.resources?.length && matchesAs(listed, path, Pod.group, Pod.plural);
 }
@@ -123,19 +129,19 @@ function matchesAs(
 
 const texts = (description: string) => optional(Type.Array(text(description)));
 const omissions = {
-  omitStages: optional(Type.Array(oneOf([...stages], 'A stage for which no line is written.'))),
-  omitManagedFields: optional(flag('Whether recorded objects lack metadata.managedFields.')),
+  omitStages: optional(Type.Array(oneOf([...stages], 'A stage for which no audit record is written.'))),
+  omitManagedFields: optional(flag('Whether to omit metadata.managedFields from recorded objects.')),
 };
 
 const schema = compileSchema(
   closedObject({
-    apiVersion: oneOf(['audit.k8s.io/v1'], 'Version of this format.'),
-    kind: oneOf(['Policy'], 'Kind of this file.'),
+    apiVersion: oneOf(['audit.k8s.io/v1'], 'The API version of the audit policy format.'),
+    kind: oneOf(['Policy'], 'The kind of this file; must be Policy.'),
     metadata: optional(Type.Object({}, { additionalProperties: true })),
     ...omissions,
     rules: Type.Array(
       closedObject({
-        level: oneOf([...levels], 'How much is recorded.'),
+        level: oneOf([...levels], 'The level of detail at which matching requests are recorded.'),
         users: texts('Name of an authenticated user.'),
         userGroups: texts('A group of the authenticated user.'),
         verbs: texts('A verb, or for a non-resource URL the HTTP method in lower case.'),
@@ -157,7 +163,10 @@ const schema = compileSchema(
   }),
 );
 
-/** `file` names it in errors. Throws ApiError BadRequest with the path of each invalid field. */
+/**
+ * Parses and validates an audit policy. `file` is the file name used in error messages. Throws ApiError
+ * BadRequest with the path of each invalid field.
+ */
 export async function parseAuditPolicy(content: string, file: string): Promise<AuditPolicy> {
   const { default: yaml } = await import('yaml');
   let value: unknown;
@@ -197,7 +206,7 @@ function ruleCauses(
       causeIf(
         `${at}.nonResourceURLs[${index}]`,
         !/^(\/[^*]*\*?|\*)$/.test(url) &&
-          `${JSON.stringify(url)} must begin with / and may have * only at its end`,
+          `${JSON.stringify(url)} must begin with "/" and may contain "*" only as its last character`,
       ),
     ),
     ...resources.flatMap(({ group = '', resources: listed = [], resourceNames = [] }, index) => [

@@ -1,7 +1,9 @@
 /**
- * The audit log: the format of its JSON lines, and the files they go to. auditor.ts decides which lines are written.
+ * The audit log: the format of its JSON lines, and file writing and rotation. auditor.ts decides which
+ * requests are recorded.
  *
- * Invariant: the files together are never larger than `maxBytes` × (`backups` + 1), but for one line each.
+ * Invariant: the total size of the log files never exceeds `maxBytes` × (`backups` + 1), plus at most one
+ * line per file.
  */
 import {
   createWriteStream,
@@ -17,7 +19,7 @@ import {
 export interface AuditRecord {
   time: string;
   user: string;
-  /** Who acted as `user`. */
+  /** The authenticated user, if the request impersonated `user`. */
   impersonator?: string;
   verb: string;
   /** Empty for a non-resource request, which has `path` instead. */
@@ -27,30 +29,33 @@ export interface AuditRecord {
   name: string | undefined;
   subresource: string | undefined;
   dryRun: boolean;
-  /** 0 at the stage `received`. */
+  /** The HTTP status code of the response; 0 at the `received` stage. */
   code: number;
   reason: string | undefined;
   latencyMs: number;
   userAgent: string | undefined;
   sourceIP?: string | undefined;
-  /** The parameters that say what a read asked for. */
+  /** The query parameters that identify what a read request selected. */
   query?: Record<string, string>;
-  /** What admission has to say of it, under Kubernetes' names. */
+  /** Audit annotations added by admission, with the same keys as in Kubernetes. */
   annotations?: Record<string, string>;
-  /** What is run in a container. */
+  /** The command that an exec request runs in the container. */
   command?: string[];
-  /** Absent on the line for the response. `received` precedes that line; `ended` follows it when a stream or watch closes. */
+  /**
+   * Unset on the record for the response. A `received` record precedes that record, and an `ended` record
+   * follows it when a stream or watch closes.
+   */
   stage?: 'received' | 'ended';
-  /** From the level Request on. */
+  /** The request body. Recorded at the audit levels Request and RequestResponse. */
   requestObject?: unknown;
-  /** At the level RequestResponse. */
+  /** The response body. Recorded only at the audit level RequestResponse. */
   responseObject?: unknown;
 }
 
-/** What the verb of a request tells the log. */
+/** Details that the request handler adds to the audit record. */
 export interface AuditNotes {
   dryRun: boolean;
-  /** Of a created object: the path does not have it. */
+  /** The name of the created object, which the URL of a create request does not contain. */
   name?: string;
   annotations: Record<string, string>;
 }
@@ -61,15 +66,18 @@ export interface AuditLog {
 }
 
 export interface AuditLogOptions {
-  /** A file that has grown to this is put aside as `<file>.1`, what was `.1` as `.2`, and so on. */
+  /**
+   * The file size at which the log is rotated: the file is renamed to `<file>.1`, the previous `.1` to `.2`,
+   * and so on.
+   */
   maxBytes: number;
-  /** So many are kept beside the one that is written; at least 1. */
+  /** The number of rotated files to retain in addition to the current file; at least 1. */
   backups: number;
-  /** Errors of the file are told here; requests go on. */
+  /** Called when the log file cannot be written or rotated. Such errors do not fail API requests. */
   onError: (error: Error) => void;
 }
 
-/** Appends to `file`. Throws when it cannot be opened. */
+/** Returns an audit log that appends to `file`. Throws if the file cannot be opened. */
 export function fileAuditLog(file: string, { maxBytes, backups, onError }: AuditLogOptions): AuditLog {
   let bytes = existsSync(file) ? statSync(file).size : 0;
   let stream = open();
@@ -83,7 +91,10 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
     return opened;
   }
 
-  /** An error such as a full disk destroys the stream. The records until it can be written again are lost. */
+  /**
+   * Reopens the file after an error, such as a full disk, has destroyed the stream. Records are lost until
+   * the file is writable again.
+   */
   function reopen(): void {
     try {
       stream = open();
@@ -98,7 +109,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
     try {
       putAside(file, backups);
       const next = open();
-      // What it has still to write goes to its file, whatever the name of that is now.
+      // The old stream flushes its buffered records to the rotated file: its descriptor is unaffected by the
+      // rename.
       stream.end();
       stream = next;
     } catch (error) {
@@ -123,7 +135,7 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
   };
 }
 
-/** Whether a failed write has left a part of a record. */
+/** Returns whether the file ends with a partial record, left by a failed write. */
 function endsWithinLine(fd: number): boolean {
   const { size } = fstatSync(fd);
   const last = Buffer.alloc(1);

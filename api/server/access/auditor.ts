@@ -1,8 +1,8 @@
 /**
- * Turns requests into lines of the audit log, as the audit policy says (docs/security/audit.md).
+ * Converts requests into audit log records according to the audit policy (docs/security/audit.md).
  *
- * Invariant: below the level Request, a line contains no body, no header but User-Agent, and no query parameter but
- * the listed ones.
+ * Invariant: below the audit level Request, a record contains no body, no header except User-Agent, and only
+ * allow-listed query parameters.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -24,25 +24,31 @@ import {
   matchingRule,
 } from './audit-policy.ts';
 
-/** What the pipeline has found out about a request so far. */
+/** The information that the request pipeline has collected about a request so far. */
 export interface RequestFacts {
   request: ApiRequest;
-  /** Monotonic. */
+  /** The start time of the request on the monotonic clock, in milliseconds. */
   startMs: number;
   verb: string;
   path: RequestPath;
   query: URLSearchParams;
   /** The authenticated user; undefined before authentication, or when it failed. */
   caller: User | undefined;
-  /** Whose permissions apply: the caller, or the user it impersonates. */
+  /** The user whose permissions apply: the caller, or the user that the caller impersonates. */
   user: User | undefined;
   notes: AuditNotes;
 }
 
-/** Applies to responses 401 and 403 that no rule matches: a Policy cannot select by status. */
+/**
+ * The fallback rule for 401 and 403 responses that match no policy rule. It is built in because an audit
+ * Policy cannot select requests by status code.
+ */
 const deniedRule: AuditRule = { level: 'Metadata' };
 
-/** They say which objects, which revision or which log a read asked for. */
+/**
+ * The query parameters that are recorded for read requests. They identify the objects, revision or container
+ * log that was read.
+ */
 const readParameters = [
   'versions',
   'at',
@@ -56,7 +62,7 @@ const readParameters = [
   'uid',
   'node',
 ];
-/** Of text that the client chooses freely. */
+/** The length at which client-controlled strings, such as the User-Agent, are truncated in audit records. */
 const maxTextLength = 512;
 
 export class Auditor {
@@ -70,7 +76,7 @@ export class Auditor {
     this.#policy = policy;
   }
 
-  /** After authentication, before anything is done. */
+  /** Records the RequestReceived stage. Called after authentication and before the request is handled. */
   received(facts: RequestFacts): void {
     if (this.#policy().omitStages?.includes('RequestReceived')) return;
     const rule = this.#ruleFor(facts);
@@ -78,7 +84,10 @@ export class Auditor {
       this.#log.write({ ...this.#recordOf(facts, 0), stage: 'received' });
   }
 
-  /** Once for every request. `failure`: what was thrown, if the response reports an error. */
+  /**
+   * Records the response. Called once per request. `failure` is the thrown error, if the response reports
+   * one.
+   */
   answered(facts: RequestFacts, response: ApiResponse, failure?: unknown): void {
     const { status } = response;
     const rule = this.#ruleFor(facts) ?? (status === 401 || status === 403 ? deniedRule : undefined);
@@ -149,7 +158,8 @@ export class Auditor {
     { level, omitManagedFields = this.#policy().omitManagedFields }: AuditRule,
     { facts: { request, path }, response }: { facts: RequestFacts; response: ApiResponse },
   ): void {
-    // A transaction's operations have lines of their own, each at the level of its resource: Secrets may be among them.
+    // Do not record the bodies of a transaction, which may contain Secrets. Each of its operations gets a
+    // separate record, at the audit level of that operation's resource.
     if (path.type === 'other' || path.subresource === 'proxy' || isTransaction(path)) return;
     const shown = (value: unknown): unknown => (omitManagedFields ? withoutManagedFields(value) : value);
     if (request.body.length > 0) record.requestObject = shown(requestObjectOf(request));
@@ -160,7 +170,10 @@ export class Auditor {
   }
 }
 
-/** Streams, watches and followed logs have a line for their start and one for their end. */
+/**
+ * Returns whether the request is long-running (a stream, a watch or a followed log). Such requests get one
+ * audit record when they start and another when they end.
+ */
 function staysOpen({ verb, path, query }: RequestFacts, { stream, body }: ApiResponse): boolean {
   if (stream) return true;
   if (Buffer.isBuffer(body) || path.type === 'other') return false;
@@ -175,7 +188,10 @@ function requestObjectOf({ headers, body }: ApiRequest): unknown {
   return parsed(body, headers['content-type']?.startsWith(protobufMediaType) ? decodeProtobuf : decodeJson);
 }
 
-/** What cannot be decoded, such as the YAML of a server-side apply, is recorded as text. */
+/**
+ * Decodes a body for the audit record. A body that cannot be decoded, such as the YAML of a server-side
+ * apply, is recorded as text.
+ */
 function parsed(body: Buffer, decode: (body: Buffer) => unknown = decodeJson): unknown {
   try {
     return decode(body);
@@ -184,7 +200,7 @@ function parsed(body: Buffer, decode: (body: Buffer) => unknown = decodeJson): u
   }
 }
 
-/** Changes `value`, an object or a list, in place. */
+/** Removes metadata.managedFields from an object, or from every item of a list, in place. */
 function withoutManagedFields(value: unknown): unknown {
   if (!isJsonObject(value)) return value;
   const { metadata, items } = value;

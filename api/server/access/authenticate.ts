@@ -1,9 +1,10 @@
 /**
- * From credentials to a user: a client certificate (CN is the name, each O a group) or a bearer token of
- * the token file. A request without any is `anonymousUser`; one with a wrong one is refused.
+ * Authenticates a request by its client certificate (the CN is the user name, and each O is a group) or by a
+ * bearer token from the static token file. A request without credentials is `anonymousUser`; a request with
+ * invalid credentials is rejected.
  *
- * The token file has one line per token: `<sha256 of the token, hex> <user name> [group,group…]`; the
- * tokens themselves are nowhere on the server.
+ * The token file has one line per token: `<sha256 of the token, hex> <user name> [group,group…]`. The server
+ * never stores the tokens themselves.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -17,12 +18,15 @@ export interface Credentials {
   certificate?: PresentedCertificate & { organizations: readonly string[] };
   /** The Authorization header. */
   authorization?: string;
-  /** Whom a token must be for; default is this API. */
+  /** The audience that a token must have been issued for. Defaults to this API server's audience. */
   audience?: string;
 }
 
 export interface Authenticator {
-  /** Throws ApiError Unauthorized for credentials that do not verify; says nothing about why. */
+  /**
+   * Returns the user that the credentials identify. Throws ApiError Unauthorized for invalid credentials,
+   * without revealing the cause.
+   */
   authenticate(credentials: Credentials): User;
 }
 
@@ -31,10 +35,16 @@ export interface TokenTable {
 }
 
 const maxTokenLength = 4096;
-/** Control characters in a name could forge lines of the audit log. */
+/**
+ * User and group names must be printable ASCII, because control characters could be used to forge audit log
+ * lines.
+ */
 const printable = /^[\x21-\x7e]{1,253}$/;
 
-/** `options.tokens` is read for each request: the caller may replace it. */
+/**
+ * Creates an authenticator for client certificates and static tokens. `options.tokens` is read on every
+ * request, so the caller can replace the token table at run time.
+ */
 export function createAuthenticator(options: { tokens?: TokenTable } = {}): Authenticator {
   return {
     authenticate({ certificate, authorization, audience = tokenAudience }) {
@@ -52,13 +62,16 @@ function certificateUser({ commonName, organizations }: NonNullable<Credentials[
   return knownUser(commonName, organizations);
 }
 
-/** The token of an Authorization header; undefined when that holds none. */
+/** Returns the bearer token in an Authorization header, or undefined if the header contains none. */
 export function bearerToken(authorization: string): string | undefined {
   const token = /^Bearer ([\x21-\x7e]+)$/i.exec(authorization.slice(0, maxTokenLength + 8))?.[1];
   return token === undefined || token.length > maxTokenLength ? undefined : token;
 }
 
-/** Asks `userOf` first about tokens that come without a certificate. */
+/**
+ * Wraps an authenticator so that bearer tokens are first looked up with `userOf`. Requests with a client
+ * certificate, and tokens that `userOf` does not recognize, go to the wrapped authenticator.
+ */
 export function withTokens(
   authenticator: Authenticator,
   userOf: (token: string, audience?: string) => User | undefined,
@@ -78,7 +91,7 @@ function tokenUser(authorization: string, tokens: TokenTable = { entries: [] }):
   if (token === undefined) return undefined;
   const digest = createHash('sha256').update(token).digest();
   let found: User | undefined;
-  // All entries are looked at, so that time says nothing about which one matched.
+  // Compare against every entry, so that timing does not reveal which entry matched.
   for (const { sha256, user } of tokens.entries) if (timingSafeEqual(sha256, digest)) found = user;
   return found;
 }
@@ -91,7 +104,7 @@ function unauthorized(): ApiError {
   return new ApiError('Unauthorized', 'Unauthorized');
 }
 
-/** Throws ApiError BadRequest naming the first line that is wrong. */
+/** Reads the static token file. Throws ApiError BadRequest with the number of the first invalid line. */
 export async function loadTokenTable(file: string): Promise<TokenTable> {
   return parseTokenTable(await readFile(file, 'utf8'));
 }
@@ -104,7 +117,7 @@ export function parseTokenTable(text: string): TokenTable {
     if (!/^[0-9a-f]{64}$/.test(hash) || !printable.test(name)) {
       throw new ApiError(
         'BadRequest',
-        `token file line ${index + 1}: want "<sha256 of the token> <user> [group,group]"`,
+        `token file line ${index + 1}: expected the format "<sha256 of the token> <user> [group,group]"`,
       );
     }
     entries.push({

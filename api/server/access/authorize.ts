@@ -1,9 +1,9 @@
 /**
- * Who may do what: the closed table of Gantry's own parts, and what Roles grant to everybody else (grants.ts). What no
- * row allows is refused; nothing is open by default.
+ * Authorization: a fixed table of permissions for Gantry's own components, plus RBAC (grants.ts) for all
+ * other users. A request that no rule allows is denied.
  *
- * The rows speak of kinds and verbs. For node agents they are only half of the answer: which *objects* a
- * node may touch is node-restriction.ts, asked again once the object is known.
+ * The built-in rules cover only resources and verbs. Node agents are subject to a second check: once the
+ * object is known, node-restriction.ts decides whether the node may access that particular object.
  */
 
 import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';
@@ -29,7 +29,10 @@ export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'd
 
 export interface ResourceAttributes {
   user: User;
-  /** A `Verb`; reviews may ask about others, which nobody but an admin has. */
+  /**
+   * Usually a `Verb`. An access review may also query other verbs, which the built-in rules generally grant
+   * only to administrators.
+   */
   verb: string;
   group: string;
   resource: string;
@@ -39,7 +42,7 @@ export interface ResourceAttributes {
   fieldSelector?: string;
 }
 
-/** A request for something that is no object: health, discovery, metrics. */
+/** The attributes of a non-resource request, such as a health check, discovery or metrics. */
 export interface PathAttributes {
   user: User;
   verb: string;
@@ -50,14 +53,20 @@ export type RequestAttributes = ResourceAttributes | PathAttributes;
 
 export type Decision = { allowed: true } | { allowed: false; reason: string };
 
-/** One row: these verbs on these resources (`tasks`, `tasks/status`) of the group. `*` stands for all. */
+/**
+ * A built-in authorization rule. It allows the verbs on the resources (such as `tasks` or `tasks/status`) of
+ * one API group. `*` matches everything.
+ */
 export interface Rule {
   verbs: readonly string[];
   group: string;
   resources: readonly string[];
-  /** Only in this namespace. */
+  /** If set, the rule applies only in this namespace. */
   namespace?: string;
-  /** Only the object of this name (`create` has none yet). */
+  /**
+   * If set, the rule applies only to the object with this name. A `create` request has no name yet, so it is
+   * not restricted.
+   */
   name?: string;
 }
 
@@ -66,7 +75,10 @@ const write = ['create', 'update', 'patch'];
 const collectionVerbs = ['list', 'watch', 'deletecollection'];
 const everything: readonly Rule[] = [{ verbs: ['*'], group: '*', resources: ['*'] }];
 
-/** For everybody who has a name: asking about oneself, and transactions, whose writes are authorized one by one. */
+/**
+ * Rules for every authenticated user: self-reviews, and transactions (each write in a transaction is
+ * authorized separately).
+ */
 const commonRules: readonly Rule[] = [
   { verbs: ['create'], group: 'authentication.k8s.io', resources: ['selfsubjectreviews'] },
   {
@@ -75,24 +87,25 @@ const commonRules: readonly Rule[] = [
     resources: ['selfsubjectaccessreviews', 'selfsubjectrulesreviews'],
   },
   { verbs: ['create'], group: 'gantry.dev', resources: ['transactions'] },
-  // Whoever uses the ways in may have to trust it.
+  // Any ingress client may need these CA certificates to verify the TLS certificates that the cluster issues.
   { verbs: ['get'], group: '', resources: ['configmaps'], ...ownAuthority },
   { verbs: ['get'], group: '', resources: ['configmaps'], ...serviceAuthority },
 ];
 
-/** Recorders count repeated events up: they read the one they are about to write. */
+/** Event recorders need `get` because they read an existing Event to increment its count. */
 const eventRule: Rule = { verbs: ['get', ...write], group: '', resources: ['events'] };
 
 /**
- * Controllers reconcile every kind; new objects they make are jobs, tasks, versions of workloads, claims, endpoints,
- * service accounts, certificates, leases and events only; and services in kube-system.
+ * Permissions of the controllers. They may read, update and delete every kind, but may create only the
+ * resources listed here, and Services only in kube-system.
  */
 const controllerRules: readonly Rule[] = [
   { verbs: [...read, 'update', 'patch', 'delete', 'deletecollection'], group: '*', resources: ['*'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction'] },
   { verbs: ['create'], group: 'apps', resources: ['controllerrevisions', 'replicasets'] },
   { verbs: ['create'], group: 'batch', resources: ['jobs'] },
-  // Whoever wrote what makes a job was asked then.
+  // Controllers may submit jobs to any queue. The user's own permission to use the queue was checked when the
+  // user wrote the object that generates the job.
   { verbs: ['use'], group: 'gantry.dev', resources: ['queues'] },
   ...['kubernetes.io/*', 'gantry.dev/*'].map((name) => ({
     verbs: ['approve', 'sign'],
@@ -106,7 +119,7 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'secrets', 'serviceaccounts'],
   },
-  // By which Gateways are reached.
+  // The Services that expose Gateways.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
   eventRule,
@@ -124,7 +137,7 @@ const schedulerRules: readonly Rule[] = [
   { verbs: read, group: 'policy', resources: ['poddisruptionbudgets'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding', 'plans'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['tasks/status'] },
-  // How many machines there are to be.
+  // The scheduler computes the desired size of each node pool.
   { verbs: read, group: 'gantry.dev', resources: ['nodepools'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['nodepools/status'] },
   {
@@ -136,14 +149,17 @@ const schedulerRules: readonly Rule[] = [
   eventRule,
 ];
 
-/** A machine that is to be one of the cluster's asks for its certificates, and for the answer. */
+/** Lets a joining machine create its CertificateSigningRequests and read the issued certificates. */
 const bootstrapRule: Rule = {
   verbs: ['create', ...read],
   group: names.CertificateSigningRequest.group,
   resources: [names.CertificateSigningRequest.plural],
 };
 
-/** Of the proxies of the way in. Which Secrets: ingress-references.ts and gateway-references.ts. */
+/**
+ * Permissions of the ingress proxies. ingress-references.ts and gateway-references.ts further restrict which
+ * Secrets they may read.
+ */
 const ingressRules: readonly Rule[] = [
   {
     verbs: read,
@@ -158,50 +174,54 @@ const ingressRules: readonly Rule[] = [
       names.ReferenceGrant,
     ].map(({ plural }) => plural),
   },
-  // Listeners say by their labels from which of them routes may come.
+  // Gateway listeners use namespace labels to select the namespaces from which routes may attach.
   { verbs: read, group: '', resources: ['namespaces'] },
   { verbs: read, group: 'networking.k8s.io', resources: ['ingresses', 'ingressclasses'] },
   { verbs: read, group: '', resources: ['services'] },
   { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
   { verbs: ['get'], group: '', resources: ['secrets'] },
-  // Their requests keep a job from having no tasks: verbs/scale.ts.
+  // Proxies report incoming traffic, which keeps a job from being scaled to zero (see verbs/scale.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
 ];
 
 function nodeRules(name: string): readonly Rule[] {
   return [
     { verbs: [...read, 'patch', 'delete'], group: 'gantry.dev', resources: ['tasks'] },
-    // An agent tries again to have admitted what was deferred; it may not change what is wanted.
+    // The node agent uses tasks/resize to retry a deferred resize. It may not change the requested resources.
     {
       verbs: ['get', 'update', 'patch'],
       group: 'gantry.dev',
       resources: ['tasks/status', 'tasks/resize'],
     },
-    // Anybody on the node may connect to any service, and whoever does wants its job to have a task: verbs/scale.ts.
+    // Any task on the node may connect to any Service, so the node may request that any job be scaled up from
+    // zero (see verbs/scale.ts).
     { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
-    // For its tasks: verbs/token.ts.
+    // Service account tokens for the node's own tasks (see verbs/token.ts).
     { verbs: ['create'], group: '', resources: ['serviceaccounts/token'] },
-    // Which of them: node-restriction.ts.
+    // node-restriction.ts limits which ConfigMaps and Secrets the node may read.
     { verbs: ['get'], group: '', resources: ['configmaps', 'secrets'] },
-    // The ways to tasks of other nodes.
+    // The address ranges of the other nodes, which are needed to route traffic to their tasks.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
-    // Revoked certificates, and rotations.
+    // The ConfigMap that records revoked certificates and credential rotations.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...credentialsRecord },
-    // Names and addresses of services, for all tasks alike.
+    // The node resolves the names and addresses of all Services for its tasks.
     { verbs: read, group: '', resources: ['services'] },
     { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
-    // Which of its tasks they are about, and who may reach these, it finds out itself.
+    // The node reads all NetworkPolicies and determines locally which of its tasks they select and which
+    // peers are allowed.
     { verbs: read, group: 'networking.k8s.io', resources: ['networkpolicies'] },
-    // An agent says when what was in a volume of its node is removed.
+    // The node agent patches a PersistentVolume on its node to report that the volume's data has been
+    // deleted.
     { verbs: [...read, 'patch'], group: '', resources: ['persistentvolumes'] },
     { verbs: [...read, ...write], group: '', resources: ['nodes'], name },
     { verbs: ['get', 'update', 'patch'], group: '', resources: ['nodes/status'], name },
     { verbs: ['get'], group: '', resources: ['nodes/imagepeers'], name },
-    // To leave the cluster: only with a new token does it come back.
+    // A node may remove itself from the cluster. It then needs a new bootstrap token to rejoin.
     { verbs: ['create'], group: '', resources: ['nodes/removal'], name },
-    // To renew its own.
+    // Lets a node renew its own certificates.
     { ...bootstrapRule, verbs: ['get', 'create'] },
-    // The UID of kube-system identifies the cluster. The node restriction limits the others to those of its tasks.
+    // A node reads kube-system because its UID identifies the cluster. node-restriction.ts limits access to
+    // other namespaces to those of the node's tasks.
     { verbs: ['get'], group: '', resources: ['namespaces'] },
     {
       verbs: ['get', ...write],
@@ -214,7 +234,7 @@ function nodeRules(name: string): readonly Rule[] {
   ];
 }
 
-/** The rows of the table that are about this user. */
+/** Returns the built-in rules that apply to the user. */
 export function rulesFor(user: User): readonly Rule[] {
   if (isAdmin(user)) return everything;
   if (!user.groups.includes(groupNames.authenticated)) return [];
@@ -227,10 +247,13 @@ export function rulesFor(user: User): readonly Rule[] {
   return commonRules;
 }
 
-/** Where people get tokens for this cluster. */
+/** The path that lists the identity providers from which users can obtain tokens for this cluster. */
 export const loginPath = '/login-providers';
 const anonymousPaths = ['/healthz', '/livez', '/readyz', '/version', loginPath];
-/** What every named user may read: what is served, and how. */
+/**
+ * Non-resource paths that every authenticated user may read: health checks, version, login providers,
+ * discovery and OpenAPI.
+ */
 export const commonPaths: readonly string[] = [...anonymousPaths, '/api', '/apis', '/openapi'];
 
 export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, 'of'>): Decision {
@@ -238,7 +261,7 @@ export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, '
   return decision.allowed || !grants || !isGranted(attributes, grants) ? decision : { allowed: true };
 }
 
-/** Whether Roles allow it, apart from what the user is. */
+/** Returns whether RBAC allows the request, ignoring the built-in rules. */
 export function isGranted(attributes: RequestAttributes, grants: Pick<Grants, 'of'>): boolean {
   const rules = grants.of(attributes.user, 'path' in attributes ? undefined : placeOf(attributes));
   return rules.some((rule) =>
@@ -246,7 +269,10 @@ export function isGranted(attributes: RequestAttributes, grants: Pick<Grants, 'o
   );
 }
 
-/** Throws ApiError Unauthorized (no credentials) or Forbidden, in Kubernetes' words. */
+/**
+ * Throws unless the request is authorized: ApiError Unauthorized for anonymous requests, otherwise Forbidden
+ * with the same message as Kubernetes.
+ */
 export function requireAuthorized(attributes: RequestAttributes, grants: Pick<Grants, 'of'>): void {
   const decision = authorize(attributes, grants);
   if (decision.allowed) return;
@@ -317,7 +343,10 @@ function grantsPath({ verbs, nonResourceURLs = [] }: PolicyRule, { verb, path }:
   return matches(verbs, verb) && nonResourceURLs.some(covers);
 }
 
-/** A namespace is in itself. */
+/**
+ * Returns the namespace whose RoleBindings apply. A request for a Namespace object counts as a request in
+ * that namespace.
+ */
 function placeOf({ namespace, group, resource, name }: ResourceAttributes): string | undefined {
   return namespace ?? (resource === names.Namespace.plural && group === '' ? name : undefined);
 }
@@ -326,7 +355,8 @@ function grantsResource(
   { verbs, apiGroups = [], resources = [], resourceNames = [] }: PolicyRule,
   { verb, group, resource, subresource, name, fieldSelector }: ResourceAttributes,
 ): boolean {
-  // A selector that leaves one object of a collection names it.
+  // A collection request with a `metadata.name` field selector counts as a request for the object with that
+  // name.
   const isAsked = (one: string): boolean =>
     one === name ||
     (collectionVerbs.includes(verb) && termsOf(fieldSelector).includes(`metadata.name=${one}`));
@@ -343,7 +373,10 @@ function matches(allowed: readonly string[], asked: string): boolean {
   return allowed.includes('*') || allowed.includes(asked);
 }
 
-/** A node sees collections only through a selector that leaves nothing but its own. */
+/**
+ * Returns the reason to deny a node's list or watch, or undefined if it is allowed. For most resources, a
+ * node must use a field selector that matches only its own objects.
+ */
 function collectionRefusal(
   node: string,
   { verb, resource, fieldSelector }: ResourceAttributes,

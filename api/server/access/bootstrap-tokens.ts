@@ -1,4 +1,4 @@
-/** Who comes with a bootstrap token: a machine that is about to become one of the cluster's. */
+/** Authenticates bootstrap tokens, which machines use to join the cluster. */
 import type { Clock } from '../../../lib/clock.ts';
 import { isSameSecret } from '../../../lib/same-secret.ts';
 import {
@@ -13,7 +13,10 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { groupNames, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-/** Undefined for every other token, for a wrong one and for one that has ended or is being deleted. */
+/**
+ * Returns the user for a valid bootstrap token. Returns undefined if the token is not a bootstrap token, is
+ * incorrect, has expired or is being deleted.
+ */
 export function bootstrapUser(
   { cache, clock }: { cache: WatchCache; clock: Clock },
   token: string,

@@ -1,6 +1,7 @@
 /**
- * Until when the certificates are good that hold the cluster together: this server's own, and those its clients show it,
- * which are the only word of them that somebody else gets.
+ * Tracks the expiry of the cluster's certificates: the API server's own, and the client certificates
+ * presented to it. TLS connections are the only way for the server to learn about certificates stored on
+ * other machines.
  */
 import { isIP } from 'node:net';
 import type { Clock } from '../../../lib/clock.ts';
@@ -12,22 +13,24 @@ import {
   validityOf,
 } from '../../meta/certificates/certificate.ts';
 
-/** Clients remembered; of more, those that came first are forgotten. */
+/**
+ * The maximum number of client certificates to track. Beyond it, the least recently seen client is evicted.
+ */
 const maxClients = 10_000;
 
 export class CertificateEnds {
   readonly #clock: Clock;
   readonly #own: () => Readonly<Record<string, string>>;
-  /** By the user's name: of the certificate shown last. */
+  /** The validity period of the certificate that each user presented most recently, keyed by user name. */
   readonly #clients = new Map<string, Validity>();
 
-  /** `own`: PEM by name of the file, as it is used now. */
+  /** `own` returns the certificates that the server currently uses, as PEM keyed by file name. */
   constructor(clock: Clock, own: () => Readonly<Record<string, string>> = () => ({})) {
     this.#clock = clock;
     this.#own = own;
   }
 
-  /** A client has shown a certificate that this cluster's authority signed. */
+  /** Records that a client presented a certificate signed by the cluster CA. */
   note(user: string, validity: Validity): void {
     this.#clients.delete(user);
     this.#clients.set(user, validity);
@@ -35,13 +38,16 @@ export class CertificateEnds {
     if (this.#clients.size > maxClients && first !== undefined) this.#clients.delete(first);
   }
 
-  /** By the name of the file or the user. */
+  /**
+   * Yields the validity period of every tracked certificate, with its file name (server certificates) or user
+   * name (client certificates).
+   */
   *all(): Generator<[name: string, validity: Validity]> {
     for (const [file, pem] of Object.entries(this.#own())) yield [file, validityOf(readCertificate(pem))];
     yield* this.#clients;
   }
 
-  /** Whether clients know this server by the name or address. */
+  /** Returns whether the API server's serving certificate is valid for the host name or IP address. */
   isOwnHost(host: string): boolean {
     const pem = this.#own()['apiserver.crt'];
     if (pem === undefined) return false;
@@ -49,7 +55,7 @@ export class CertificateEnds {
     return (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
   }
 
-  /** In words, those that it is time to renew. */
+  /** Returns the certificates that are due for renewal, each with a human-readable message. */
   ending(): { name: string; message: string }[] {
     const nowMs = this.#clock.now();
     return [...this.all()]

@@ -1,6 +1,6 @@
 /**
- * The ClusterRoles every cluster has: Kubernetes' view, edit, admin and cluster-admin, for binding people to them, and
- * system:auth-delegator, for programs that ask who may use them.
+ * The default ClusterRoles of every cluster, as in Kubernetes: view, edit, admin and cluster-admin for users,
+ * and system:auth-delegator for programs that delegate authentication and authorization to the API server.
  */
 
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -8,25 +8,28 @@ import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { names } from '../../kinds/names.ts';
 import { anonymousUser, groupNames } from '../user.ts';
 
-/** `false`: the role stays as it is when a newer server starts. */
+/** If this annotation is `false`, a newer API server does not update the default role at startup. */
 export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate';
 
 const read = ['get', 'list', 'watch'];
 const write = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
-/** Of the core group a Pod, and of gantry.dev a task: the same, under two names. */
+/**
+ * Returns the `resource/subresource` names for `pods` or `tasks`. Pods (core group) and tasks (gantry.dev)
+ * are the same objects under two names.
+ */
 const ofTasks = (plural: string, subresources: readonly string[]): string[] =>
   subresources.map((subresource) => `${plural}/${subresource}`);
 const seen = ['log', 'status'];
 const used = ['attach', 'ephemeralcontainers', 'eviction', 'exec', 'portforward', 'proxy', 'resize'];
 
-/** Kinds of apps/v1. */
+/** The workload resources of the apps/v1 API. */
 const workloads = ['daemonsets', 'deployments', 'replicasets', 'statefulsets'];
 
-/** Of the Gateway API, in namespaces: a team makes its own. */
+/** The namespaced Gateway API resources, which teams create themselves. */
 const gatewayKinds = ['gateways', 'grpcroutes', 'httproutes', 'referencegrants', 'tcproutes', 'tlsroutes'];
 
-/** Kinds of batch/v1. */
+/** The resources of the batch/v1 API. */
 const batchKinds = ['cronjobs', 'jobs'];
 
 const viewed: readonly PolicyRule[] = [
@@ -114,7 +117,10 @@ const viewed: readonly PolicyRule[] = [
   },
 ];
 
-/** Who may run tasks in a namespace can read its secrets, and speak for its service accounts, through them. */
+/**
+ * The rules of the `edit` role. They include Secrets and service account tokens, because a user who can run
+ * tasks in a namespace can already obtain both through those tasks.
+ */
 const edited: readonly PolicyRule[] = [
   ...viewed,
   { verbs: read, apiGroups: [''], resources: ['pods/proxy', 'secrets', 'services/proxy'] },
@@ -176,7 +182,11 @@ const delegated: readonly PolicyRule[] = [
   { verbs: ['create'], apiGroups: ['authorization.k8s.io'], resources: ['subjectaccessreviews'] },
 ];
 
-/** Roles that come with custom kinds say by a label what they are to be part of; a role has what its `lesser` ones have. */
+/**
+ * Builds an aggregated ClusterRole. ClusterRoles for custom resources extend it through the
+ * `aggregate-to-<name>` label. It also aggregates the ClusterRoles that are labelled for the less privileged
+ * roles in `lesser`.
+ */
 const withLabelled = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
   metadata: { name },
   rules,
@@ -201,7 +211,10 @@ export const defaultRoleBinding = {
   roleRef: { kind: names.ClusterRole.kind, name: 'cluster-admin' },
 };
 
-/** What a machine reads before it knows whom it talks to, and has shown nothing itself: who the authority is. */
+/**
+ * Allows reading the cluster-info ConfigMap, from which a joining machine obtains the cluster CA before it
+ * has authenticated or verified the server.
+ */
 export const strangersRole = {
   metadata: { name: 'gantry:cluster-info', namespace: publicNamespace },
   rules: [{ verbs: ['get'], apiGroups: [''], resources: ['configmaps'], resourceNames: [clusterInfo] }],

@@ -1,4 +1,7 @@
-/** Which Secrets the proxies of Gateways may read: those that Gateways of our own classes name, and may name, for TLS. */
+/**
+ * Returns whether the Gateway proxies may read the Secret: a Gateway of a Gantry-managed class must reference
+ * it for TLS, and the reference must be permitted (same namespace or a ReferenceGrant).
+ */
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { certificatesNamedBy } from '../../kinds/gateways/granted.ts';
 import { names } from '../../kinds/names.ts';

@@ -1,6 +1,6 @@
 /**
- * What Roles give to whom, from the watch cache: union of all that is bound to the user or one of its groups. Worked out
- * anew only when a role or a binding has changed.
+ * Resolves a user's RBAC permissions from the watch cache: the union of the rules of all roles bound to the
+ * user or to one of the user's groups. The indexes are rebuilt only when a role or a binding changes.
  */
 
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
@@ -13,7 +13,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-/** Where a role is held. */
+/** A bound role, and the namespace in which the binding applies (unset for a ClusterRoleBinding). */
 interface Binding {
   role: Pick<RoleBinding['roleRef'], 'kind' | 'name'>;
   namespace?: string;
@@ -26,7 +26,9 @@ export class Grants {
     this.#cache = cache;
   }
 
-  /** The rules a user has in the namespace; without one, those it has everywhere. */
+  /**
+   * Returns the user's RBAC rules in the namespace, or only the cluster-wide rules if no namespace is given.
+   */
   of({ name, groups }: User, namespace?: string): PolicyRule[] {
     const everywhere = this.#cache.kind(names.ClusterRoleBinding).fact(bindingsBySubject);
     const inNamespaces = this.#cache.kind(names.RoleBinding).fact(bindingsBySubject);
@@ -39,7 +41,10 @@ export class Grants {
       .flatMap((binding) => this.rulesOf(binding) ?? []);
   }
 
-  /** What the role allows there; undefined: there is no such role. Paths are in no namespace. */
+  /**
+   * Returns the rules that the binding grants, or undefined if its role does not exist. A namespaced binding
+   * does not grant non-resource URLs.
+   */
   rulesOf({ role, namespace }: Binding): readonly PolicyRule[] | undefined {
     if (role.kind === 'ClusterRole') {
       const rules = this.#cache.kind(names.ClusterRole).fact(clusterRules).get(role.name);
@@ -64,19 +69,27 @@ function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding
   return bySubject;
 }
 
-/** A group may be bound in thousands of namespaces, and each request is about one. */
+/**
+ * Returns the index key for a subject. The key includes the namespace because a group may be bound in
+ * thousands of namespaces, while a request concerns only one.
+ */
 function within(subject: string, namespace: string | undefined): string {
   return namespace === undefined ? subject : `${subject} in ${namespace}`;
 }
 
-/** `own`: the binding's namespace, where an account is that says none. */
+/**
+ * Returns the key that identifies a subject. `own` is the binding's namespace, which is the default for a
+ * ServiceAccount subject that specifies none.
+ */
 function subjectKey({ kind, name, namespace }: Subject, own = ''): string {
   return kind === 'ServiceAccount'
     ? `User ${serviceAccountUser(namespace ?? own, name).name}`
     : `${kind} ${name}`;
 }
 
-/** By name, with those of the roles that each aggregates. */
+/**
+ * Returns the rules of each ClusterRole by role name, including the rules of the roles that it aggregates.
+ */
 function clusterRules(objects: Iterable<CachedObject>): Map<string, readonly PolicyRule[]> {
   const roles = [...objects].map((object) => object.parse() as unknown as ClusterRole);
   return new Map(

@@ -1,6 +1,7 @@
 /**
- * Acting as somebody else (`kubectl --as`): takes the verb `impersonate` on the user, or the service account, and on each
- * group, uid and extra value, as in Kubernetes. What cannot be honoured is refused: to ignore it would let the real user act in its place.
+ * User impersonation (`kubectl --as`). As in Kubernetes, the caller needs the `impersonate` verb on the user
+ * or service account, and on each group, UID and extra value. Unsupported impersonation headers are rejected,
+ * because ignoring them would run the request as the real user.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import {
@@ -17,7 +18,10 @@ const prefix = 'impersonate-';
 const extraPrefix = `${prefix}extra-`;
 const group = 'authentication.k8s.io';
 
-/** Who is to be acted as; the caller itself when the headers name nobody. Throws ApiError Forbidden or BadRequest. */
+/**
+ * Returns the impersonated user, or the caller if the request has no impersonation headers. Throws ApiError
+ * Forbidden or BadRequest.
+ */
 export function actingUser(
   caller: User,
   headers: Readonly<Record<string, string | undefined>>,
@@ -27,8 +31,12 @@ export function actingUser(
   if (wishes.length === 0) return caller;
   const { 'impersonate-user': name, 'impersonate-group': groupList, 'impersonate-uid': uid } = headers;
   const other = wishes.find((wish) => !/^impersonate-(user|uid|group|extra-.+)$/.test(wish));
-  if (other) throw new ApiError('Forbidden', `impersonation by ${other} is not supported`);
-  if (!name) throw new ApiError('BadRequest', 'impersonation of a group, uid or extra needs a user, too');
+  if (other) throw new ApiError('Forbidden', `the impersonation header ${other} is not supported`);
+  if (!name)
+    throw new ApiError(
+      'BadRequest',
+      'impersonating a group, UID or extra value also requires the Impersonate-User header',
+    );
   const groups = listOf(groupList);
   const extra = Object.fromEntries(
     wishes
@@ -59,12 +67,15 @@ export function actingUser(
   };
 }
 
-/** Node joins a header that comes several times. */
+/** Splits a header into its values. Node.js joins repeated headers with commas. */
 function listOf(header: string | undefined): string[] {
   return header === undefined ? [] : header.split(/, */);
 }
 
-/** Escaped where a header's name may not have it. */
+/**
+ * Decodes the key of an Impersonate-Extra header. Clients percent-encode characters that are not allowed in
+ * header names.
+ */
 function keyOf(name: string): string {
   try {
     return decodeURIComponent(name);

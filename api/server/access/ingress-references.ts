@@ -1,4 +1,7 @@
-/** Which Secrets the proxies of the way in may read: those that Ingresses of their own classes name for TLS. */
+/**
+ * Returns whether the ingress proxies may read the Secret: an Ingress of a Gantry-managed class must
+ * reference it for TLS.
+ */
 
 import { names } from '../../kinds/names.ts';
 import {

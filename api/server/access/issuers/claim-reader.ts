@@ -1,7 +1,8 @@
 /**
- * From the claims of a token to the user it stands for, as the issuer's configuration says. Pure.
+ * Maps the claims of a JWT to a user according to the issuer's configuration. Has no side effects.
  *
- * Invariant: no token makes anybody one of the cluster's own: users called `system:…` are refused, such groups left out.
+ * Invariant: a token can never yield a built-in identity. User names that start with `system:` are rejected,
+ * and groups with that prefix are dropped.
  */
 import { type CelProgram, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { celValue } from '../../../kinds/custom/cel-values.ts';
@@ -11,17 +12,25 @@ import type { ClaimRule, ClaimSource, IssuerConfig } from './issuer-config.ts';
 
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** Throws ApiError Unauthorized, which says why. */
+/**
+ * Returns the user for the claims. Throws ApiError Unauthorized with the reason if the claims are rejected.
+ */
 export type ClaimReader = (claims: Claims) => User;
 
 const reserved = 'system:';
 const maxGroups = 1000;
-/** What would forge lines of a log, or the end of a name, is in none. */
+/**
+ * User and group names must not contain control or invisible characters, which could forge log lines or
+ * disguise where a name ends.
+ */
 const nameShape = /^[^\p{C}]{1,253}$/u;
 
 type Read = (claims: Claims) => unknown;
 
-/** Throws what `fail` makes of expressions that do not compile. */
+/**
+ * Compiles the issuer's claim mappings and validation rules. If an expression does not compile, throws the
+ * error that `fail` returns.
+ */
 export function claimReader(
   { claimMappings, claimValidationRules = [], userValidationRules = [] }: IssuerConfig,
   fail: (causes: Cause[]) => Error,
@@ -72,16 +81,17 @@ export function claimReader(
     for (const { message, holds } of claimRules)
       if (resultOf(message, () => holds(claims)) !== true) throw refused(message);
     if (claimMappings.username.claim === 'email' && claims['email_verified'] === false)
-      throw refused('the address is not verified');
-    const name = resultOf('the name of the user', () => username(claims));
-    if (typeof name !== 'string' || !nameShape.test(name)) throw refused('it names no user');
-    if (name.startsWith(reserved)) throw refused(`no user may be called ${reserved}…`);
-    const id = resultOf('the uid', () => uid(claims));
+      throw refused('the email address is not verified');
+    const name = resultOf('cannot evaluate the username mapping', () => username(claims));
+    if (typeof name !== 'string' || !nameShape.test(name))
+      throw refused('the claims contain no valid user name');
+    if (name.startsWith(reserved)) throw refused(`user names must not start with "${reserved}"`);
+    const id = resultOf('cannot evaluate the uid mapping', () => uid(claims));
     const told = extra.map(({ key, read }) => [key, textsOf(resultOf(key, () => read(claims)))] as const);
     const user: User = {
       name,
       groups: [
-        ...textsOf(resultOf('the groups', () => groups(claims)))
+        ...textsOf(resultOf('cannot evaluate the groups mapping', () => groups(claims)))
           .filter((group) => nameShape.test(group) && !group.startsWith(reserved))
           .slice(0, maxGroups),
         groupNames.authenticated,
@@ -103,7 +113,10 @@ function messageOf({ claim, requiredValue = '', expression }: ClaimRule): string
     : `the claim ${claim} must be ${JSON.stringify(requiredValue)}`;
 }
 
-/** An expression over a claim that is not there has no value. */
+/**
+ * Evaluates an expression, and rejects the token if evaluation fails, for example because the expression
+ * refers to a missing claim.
+ */
 function resultOf(what: string, read: () => unknown): unknown {
   try {
     return read();
@@ -124,5 +137,5 @@ function textsOf(value: unknown): string[] {
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 
 export function refused(why: string): ApiError {
-  return new ApiError('Unauthorized', `Unauthorized: the token is refused: ${why}`);
+  return new ApiError('Unauthorized', `Unauthorized: the token was rejected: ${why}`);
 }

@@ -1,6 +1,7 @@
 /**
- * Which issuers of tokens the operator trusts, and what their claims mean: from `--authentication-config FILE`
- * (Kubernetes' AuthenticationConfiguration) or the `--oidc-*` flags, which say the same of one issuer.
+ * Configuration of the trusted JWT issuers and their claim mappings. It comes from `--authentication-config
+ * FILE` (a Kubernetes AuthenticationConfiguration), or from the `--oidc-*` flags, which configure a single
+ * issuer.
  */
 import { Type } from 'typebox';
 import { isHttpsUrl } from '../../../../lib/https-url.ts';
@@ -9,7 +10,7 @@ import { ApiError, type Cause } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { compileSchema } from '../../schema/schema.ts';
 
-/** A claim with its prefix, or a CEL expression over `claims`. */
+/** The source of a user attribute: either a claim and a prefix, or a CEL expression over `claims`. */
 export interface ClaimSource {
   claim?: string;
   prefix?: string;
@@ -23,12 +24,12 @@ export interface ClaimRule {
   message?: string;
 }
 
-/** One entry of `jwt`, with Kubernetes' fields. */
+/** One entry of the `jwt` list in an AuthenticationConfiguration, with the same fields as in Kubernetes. */
 export interface IssuerConfig {
   issuer: {
     url: string;
     discoveryURL?: string;
-    /** PEM. */
+    /** The PEM-encoded CA certificate used to verify the issuer's HTTPS server. */
     certificateAuthority?: string;
     audiences: string[];
     audienceMatchPolicy?: 'MatchAny';
@@ -41,15 +42,20 @@ export interface IssuerConfig {
     extra?: { key: string; valueExpression: string }[];
   };
   userValidationRules?: { expression: string; message?: string }[];
-  /** Only flags say it; a file takes all that are safe. */
+  /**
+   * The accepted signing algorithms. Set only by `--oidc-signing-algs`; issuers from a configuration file
+   * accept all safe algorithms.
+   */
   algorithms?: string[];
 }
 
-const cel = (what: string) => text(`CEL expression over claims: ${what}`);
+const cel = (what: string) => text(`A CEL expression over the token's claims that returns ${what}.`);
 const source = (what: string) =>
   closedObject({
-    claim: optional(text(`Claim with ${what}.`)),
-    prefix: optional(text('Put before each value; with a claim it must be given, and may be empty.')),
+    claim: optional(text(`The claim that contains ${what}.`)),
+    prefix: optional(
+      text('A prefix that is added to each value. Required if claim is set, but may be empty.'),
+    ),
     expression: optional(cel(what)),
   });
 
@@ -57,66 +63,89 @@ const schema = compileSchema(
   closedObject({
     apiVersion: oneOf(
       ['apiserver.config.k8s.io/v1', 'apiserver.config.k8s.io/v1beta1', 'apiserver.config.k8s.io/v1alpha1'],
-      'Version of this form.',
+      'The API version of the configuration format.',
     ),
-    kind: oneOf(['AuthenticationConfiguration'], 'What it is.'),
+    kind: oneOf(
+      ['AuthenticationConfiguration'],
+      'The kind of this file; must be AuthenticationConfiguration.',
+    ),
     jwt: list(
       closedObject({
         issuer: closedObject({
-          url: text('As the claim iss has it; https.'),
-          discoveryURL: optional(text('Where it describes itself, if not below the URL.')),
-          certificateAuthority: optional(text('PEM of the authority of its server.')),
-          audiences: Type.Array(text('One of them must be in the claim aud.'), { minItems: 1 }),
-          audienceMatchPolicy: optional(oneOf(['MatchAny'], 'One audience is enough.')),
+          url: text('The HTTPS URL of the issuer. It must equal the iss claim of the tokens.'),
+          discoveryURL: optional(
+            text(
+              'The URL of the OIDC discovery document, if it is not at the standard path under the issuer URL.',
+            ),
+          ),
+          certificateAuthority: optional(
+            text("The PEM-encoded CA certificate used to verify the issuer's HTTPS server."),
+          ),
+          audiences: Type.Array(
+            text('An accepted audience. The aud claim must contain at least one accepted audience.'),
+            { minItems: 1 },
+          ),
+          audienceMatchPolicy: optional(
+            oneOf(
+              ['MatchAny'],
+              'How audiences are matched. With MatchAny, one matching audience is sufficient.',
+            ),
+          ),
         }),
         claimValidationRules: optional(
           Type.Array(
             closedObject({
-              claim: optional(text('Claim that must have the value.')),
-              requiredValue: optional(text('The value.')),
-              expression: optional(cel('must be true')),
-              message: optional(text('Said when it is not.')),
+              claim: optional(text('The name of a claim that must equal requiredValue.')),
+              requiredValue: optional(text('The value that the claim must have.')),
+              expression: optional(cel('true if the token is acceptable')),
+              message: optional(text('The error message to return when the token fails this rule.')),
             }),
           ),
         ),
         claimMappings: closedObject({
-          username: source('the name of the user'),
-          groups: optional(source('the groups of the user')),
-          uid: optional(source('what identifies the user')),
+          username: source('the user name'),
+          groups: optional(source("the user's groups")),
+          uid: optional(source("the user's UID")),
           extra: optional(
             Type.Array(
-              closedObject({ key: text('Name of what is told.'), valueExpression: cel('its value') }),
+              closedObject({
+                key: text('The key of the extra user attribute.'),
+                valueExpression: cel('the value of the extra attribute'),
+              }),
             ),
           ),
         }),
         userValidationRules: optional(
           Type.Array(
             closedObject({
-              expression: text('CEL expression over user that must be true.'),
-              message: optional(text('Said when it is not.')),
+              expression: text('A CEL expression over the mapped user that must return true.'),
+              message: optional(text('The error message to return when the user fails this rule.')),
             }),
           ),
         ),
       }),
-      'Issuers whose tokens are good here.',
+      'The JWT issuers whose tokens the API server accepts.',
     ),
   }),
 );
 
-/** `file` names it in errors. Throws ApiError BadRequest, which names the fields. */
+/**
+ * Parses and validates an AuthenticationConfiguration. `file` is the file name used in error messages. Throws
+ * ApiError BadRequest with the path of each invalid field.
+ */
 export async function readIssuers(content: string, file: string): Promise<IssuerConfig[]> {
   const { default: yaml } = await import('yaml');
   let value: unknown;
   try {
     value = yaml.parse(content);
   } catch (error) {
-    throw new ApiError('BadRequest', `${file} is no YAML: ${(error as Error).message.split('\n')[0]}`);
+    throw new ApiError('BadRequest', `${file} is not valid YAML: ${(error as Error).message.split('\n')[0]}`);
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new ApiError('BadRequest', `${file} has no AuthenticationConfiguration`);
+    throw new ApiError('BadRequest', `${file} must contain an AuthenticationConfiguration`);
   const unknown = schema.unknownFields(value as AnyObject);
   const causes = [
-    ...unknown.map(({ path }): Cause => ({ field: path, message: 'there is no such field' })),
+    ...unknown.map(({ path }): Cause => ({ field: path, message: 'unknown field' })),
     ...schema.validate(value as AnyObject),
   ];
   const issuers = (value as { jwt?: IssuerConfig[] }).jwt ?? [];
@@ -146,7 +175,7 @@ function issuerCauses(
     if ((claim === undefined) === (expression === undefined))
       say(`claimMappings.${field}`, 'must have either a claim or an expression');
     else if (claim !== undefined && prefix === undefined && field !== 'uid')
-      say(`claimMappings.${field}.prefix`, 'is required with a claim; "" is none');
+      say(`claimMappings.${field}.prefix`, 'is required when claim is set; use "" for no prefix');
   }
   for (const [index, { claim, expression }] of claimValidationRules.entries())
     if ((claim === undefined) === (expression === undefined))
@@ -157,11 +186,13 @@ function issuerCauses(
 function repeated(issuers: readonly IssuerConfig[]): Cause[] {
   const urls = issuers.map(({ issuer }) => issuer.url);
   return urls.flatMap((url, at) =>
-    urls.indexOf(url) === at ? [] : [{ field: `jwt[${at}].issuer.url`, message: 'is there twice' }],
+    urls.indexOf(url) === at
+      ? []
+      : [{ field: `jwt[${at}].issuer.url`, message: 'duplicates the URL of another issuer' }],
   );
 }
 
-/** As commander has them. */
+/** The `--oidc-*` command-line flags, as parsed by commander. */
 export interface OidcFlags {
   oidcIssuerUrl?: string;
   oidcClientId?: string;
@@ -173,11 +204,15 @@ export interface OidcFlags {
   oidcSigningAlgs: string;
 }
 
-/** Undefined without `--oidc-issuer-url`. `ca`: what `--oidc-ca-file` holds. Throws RangeError, which names the flag. */
+/**
+ * Builds an issuer configuration from the `--oidc-*` flags, or returns undefined if no issuer is configured.
+ * `ca` is the content of `--oidc-ca-file`. Throws a RangeError that names the invalid flag.
+ */
 export function issuerOfFlags(flags: OidcFlags, ca?: string): IssuerConfig | undefined {
   const { oidcIssuerUrl: url, oidcClientId: clientId } = flags;
   if (url === undefined && clientId === undefined) return undefined;
-  if (!url || !clientId) throw new RangeError('--oidc-issuer-url and --oidc-client-id come together');
+  if (!url || !clientId)
+    throw new RangeError('--oidc-issuer-url and --oidc-client-id must be specified together');
   if (!isHttpsUrl(url)) throw new RangeError('--oidc-issuer-url must be an https URL');
   const { oidcUsernameClaim: claim, oidcUsernamePrefix, oidcGroupsClaim: groups } = flags;
   const usual = claim === 'email' ? '' : `${url}#`;

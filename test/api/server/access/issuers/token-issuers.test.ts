@@ -42,7 +42,7 @@ it('knows a user by the token, with groups and prefixes as the flags say', async
     groups: ['sso:team-a', 'sso:team-b', 'system:authenticated'],
   });
   await expect(userOf(issuersOf(config), { ...claims, email_verified: false })).rejects.toThrow(
-    'the address is not verified',
+    'the email address is not verified',
   );
 });
 
