@@ -1,4 +1,7 @@
-/** What is wrong with a field, in the words of Kubernetes; without such a beginning a message is a rule that the value breaks. */
+/**
+ * Builds field errors with the prefixes that Kubernetes uses. A message without such a prefix states the rule
+ * that an invalid value breaks.
+ */
 import { type Cause, causeIf } from '../meta/api-error.ts';
 
 export const requiredValue = (field: string, rule?: string): Cause => ({
@@ -19,7 +22,7 @@ export const unsupported = (field: string, value: string, words: readonly string
   reason: 'FieldValueNotSupported',
 });
 
-/** Of certificates, PEM in base64. */
+/** Checks that a CA bundle (PEM certificates) is base64-encoded. */
 export function caBundleCauses(caBundle: string | undefined, path: string): Cause[] {
   const isBase64 = /^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(caBundle ?? '');
   return causeIf(path, !isBase64 && 'Invalid value: must be base64');

@@ -1,6 +1,6 @@
 /**
- * Bootstrap tokens as they are stored: Secrets of one type in kube-system, with the keys and the meaning that they have in
- * Kubernetes. Who comes with one is `system:bootstrap:<id>`, in the groups that the Secret gives it.
+ * Bootstrap tokens are stored as Secrets in kube-system, with the same type and keys as in Kubernetes. A
+ * token authenticates as `system:bootstrap:<id>`, in the groups that its Secret lists.
  */
 import type { BootstrapToken } from '../../meta/certificates/join-token.ts';
 import { type KubeObject, timestamp } from '../../meta/object-meta.ts';
@@ -8,9 +8,9 @@ import { formats } from '../formats.ts';
 import { systemNamespace } from '../names.ts';
 
 export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
-/** Of everybody who comes with such a token: machines that become nodes. */
+/** The group of every bootstrap token. Its members may join as nodes. */
 export const bootstrapGroup = 'system:bootstrappers';
-/** Machines that become servers: they get an authority of their own. */
+/** The group of tokens that may join as servers. Each server gets its own intermediate CA. */
 export const serversGroup = 'system:bootstrappers:servers';
 
 const namePrefix = 'bootstrap-token-';
@@ -30,12 +30,12 @@ export const bootstrapSecretName = (id: string): string => namePrefix + id;
 
 export interface TokenTerms {
   groups?: readonly string[];
-  /** Absent: it never ends. */
+  /** If unset, the token never expires. */
   expiresMs?: number;
   description?: string;
 }
 
-/** To be created. */
+/** Builds the Secret that stores a bootstrap token. */
 export function bootstrapSecretOf(
   { id, secret }: BootstrapToken,
   { groups = [], expiresMs, description }: TokenTerms = {},
@@ -55,14 +55,17 @@ export function bootstrapSecretOf(
 }
 
 export interface StoredToken extends BootstrapToken {
-  /** Whom it makes of who comes with it. Empty: it lets nobody in. */
+  /** The groups that the token authenticates as. If empty, the token cannot authenticate. */
   groups: readonly string[];
-  /** Absent: never. */
+  /** If unset, the token never expires. */
   expiresMs?: number;
   description?: string;
 }
 
-/** Undefined for any other secret, and for one that is not named after its token. */
+/**
+ * Parses a bootstrap token Secret. Returns undefined for other Secrets, and if the name does not match the
+ * token ID.
+ */
 export function storedToken({ metadata, type, data = {} }: Stored): StoredToken | undefined {
   const text = (key: string): string => Buffer.from(data[key] ?? '', 'base64').toString();
   const [id, secret, expiration, description] = [
@@ -77,7 +80,7 @@ export function storedToken({ metadata, type, data = {} }: Stored): StoredToken 
     id,
     secret,
     groups: text(keys.authentication) === 'true' ? groupsIn(text(keys.groups)) : [],
-    // A time that cannot be read is over.
+    // Treat an unparsable expiration time as expired.
     ...(expiration === ''
       ? {}
       : { expiresMs: formats['date-time'](expiration) ? Date.parse(expiration) : 0 }),
@@ -85,7 +88,7 @@ export function storedToken({ metadata, type, data = {} }: Stored): StoredToken 
   };
 }
 
-/** One group that is none makes the token useless. */
+/** Parses `auth-extra-groups`. Returns no groups, which disables the token, if any group name is invalid. */
 function groupsIn(extra: string): string[] {
   const groups = extra === '' ? [] : extra.split(',');
   return groups.every((group) => groupShape.test(group)) ? [bootstrapGroup, ...new Set(groups)] : [];

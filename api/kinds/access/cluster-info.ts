@@ -1,14 +1,14 @@
 /**
- * What strangers are told of a cluster: where it is and who its authority is, as a kubeconfig without a user. Where kubeadm
- * has it too.
+ * The cluster-info ConfigMap, as in kubeadm: a kubeconfig without a user that gives unauthenticated clients
+ * the cluster's address and CA.
  */
 
-/** What is in it may be for everybody. */
+/** The namespace for objects that may be publicly readable. */
 export const publicNamespace = 'kube-public';
-/** A ConfigMap there. */
+/** The name of the ConfigMap in kube-public. */
 export const clusterInfo = 'cluster-info';
 
-/** `authority`: PEM. */
+/** Builds the data of the cluster-info ConfigMap. `authority` is the CA certificate in PEM format. */
 export function clusterInfoOf({ server, authority }: { server: string; authority: string }) {
   const cluster = { server, 'certificate-authority-data': Buffer.from(authority).toString('base64') };
   return {
@@ -16,7 +16,10 @@ export function clusterInfoOf({ server, authority }: { server: string; authority
   };
 }
 
-/** PEM. Throws a SyntaxError or TypeError when the data are of somebody else. */
+/**
+ * Returns the PEM CA certificate from cluster-info. Throws a SyntaxError or TypeError if the data has another
+ * format.
+ */
 export function authorityIn(data: Readonly<Record<string, string>> = {}): string {
   const { clusters } = JSON.parse(data['kubeconfig'] ?? '');
   return Buffer.from(clusters[0].cluster['certificate-authority-data'], 'base64').toString();

@@ -1,7 +1,7 @@
 /**
- * The ConfigMap `kube-system/gantry-credentials`: which certificates are revoked, and how far a rotation of the cluster CA or
- * of the service account keys has come. Every value is JSON. Only administrators write it; API servers, node agents and the
- * supervisors of servers follow it (docs/security/credentials.md).
+ * The ConfigMap `kube-system/gantry-credentials` records revoked certificates and the progress of rotations
+ * of the cluster CA and the service account keys. Every value is JSON. Only administrators write it; API
+ * servers, node agents and server supervisors act on it (docs/security/credentials.md).
  */
 import { systemNamespace } from '../names.ts';
 
@@ -9,7 +9,7 @@ export const credentialsRecord = { namespace: systemNamespace, name: 'gantry-cre
 
 export type RecordData = Readonly<Record<string, string>>;
 
-/** Undefined when there is no such entry, or it is not a JSON object. */
+/** Parses one entry of the record. Returns undefined if it is missing or is not a JSON object. */
 export function entryIn<T>(data: RecordData | undefined, key: string): T | undefined {
   try {
     const value: unknown = JSON.parse(data?.[key] ?? '');

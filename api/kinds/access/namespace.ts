@@ -1,4 +1,7 @@
-/** Namespace (core/v1): a space names are unique in. Deleting one empties it first (finalizer `kubernetes`). */
+/**
+ * Namespace (core/v1): a scope for names. Deleting a namespace first deletes its contents (finalizer
+ * `kubernetes`).
+ */
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { causeIf } from '../../meta/api-error.ts';
@@ -16,26 +19,29 @@ const namespaceShape = objectShape(
     status: withDefault(
       closedObject({
         phase: optional(
-          oneOf(['Active', 'Terminating'], 'Terminating from the delete on, until it is empty.'),
+          oneOf(
+            ['Active', 'Terminating'],
+            'Terminating from the deletion request until the namespace is empty; otherwise Active.',
+          ),
         ),
         conditions: optional(conditionsShape),
       }),
       {},
     ),
   },
-  'A space names are unique in.',
+  'A Namespace provides a scope in which object names are unique.',
 );
 
 export type Namespace = Static<typeof namespaceShape>;
 
 export { namespaceFinalizer };
 
-/** How much the objects of the namespace may take in the store, such as `2Gi`. */
+/** Limits the total stored size of the namespace's objects, for example `2Gi`. */
 export const storageLimitAnnotation = 'gantry.dev/storage-limit';
 
 export const namespaceKind = defineKind<Namespace>({
   ...names.Namespace,
-  description: 'A space names are unique in.',
+  description: 'A Namespace provides a scope in which object names are unique.',
   schema: namespaceShape,
   statusSubresource: true,
   selectableFields: { 'status.phase': ({ status }) => status.phase },

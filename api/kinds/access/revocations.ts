@@ -8,7 +8,10 @@ export const revocationPrefix = 'revoked.';
 export interface Revocation {
   /** The certificate's common name. */
   user: string;
-  /** Upper-case hex. Absent: all certificates of the user that were issued until `revokedAt`. */
+  /**
+   * The serial number in upper-case hex. If unset, all certificates issued to the user up to `revokedAt` are
+   * revoked.
+   */
   serial?: string;
   revokedAt: string;
   /** When the certificate expires; the entry is not needed after that. */
@@ -18,7 +21,10 @@ export interface Revocation {
 /** A client certificate that TLS has verified. */
 export interface PresentedCertificate {
   commonName: string;
-  /** Not its fingerprint: the holder of a certificate can change that by encoding the signature differently. */
+  /**
+   * Revocation uses the serial number because a certificate's holder can change its fingerprint by
+   * re-encoding the signature.
+   */
   serialNumber?: string;
   validFromMs?: number;
 }
@@ -27,15 +33,21 @@ export function revocationKey({ user, serial = '' }: Pick<Revocation, 'user' | '
   return revocationPrefix + createHash('sha256').update(`${user}\n${serial}`).digest('hex').slice(0, 32);
 }
 
-/** Whether a certificate was issued at or before that time. Gantry's signers backdate what they sign. */
+/**
+ * Reports whether a certificate was issued at or before `timeMs`, allowing for the backdating that Gantry's
+ * signers apply.
+ */
 export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
   return validFromMs + backdateMs <= timeMs;
 }
 
 export class Revocations {
-  /** By key in the record. */
+  /** The revocations, indexed by their key in the credentials record. */
   readonly entries: ReadonlyMap<string, Revocation>;
-  /** By user, then by serial number; '' stands for all certificates of the user. */
+  /**
+   * The revocations, indexed by user and then by serial number. The serial '' means all certificates of the
+   * user.
+   */
   readonly #byUser = new Map<string, Map<string, Revocation>>();
 
   constructor(data?: RecordData) {
@@ -46,7 +58,7 @@ export class Revocations {
     }
   }
 
-  /** The entry that revokes the certificate. Takes the same time however many there are. */
+  /** Returns the entry that revokes the certificate, if any, in constant time. */
   of({ commonName, serialNumber, validFromMs = 0 }: PresentedCertificate): Revocation | undefined {
     const own = this.#byUser.get(commonName);
     if (!own) return undefined;

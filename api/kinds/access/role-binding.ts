@@ -1,4 +1,7 @@
-/** RoleBinding and ClusterRoleBinding (rbac.authorization.k8s.io/v1): who has a role, in one namespace or everywhere. */
+/**
+ * RoleBinding and ClusterRoleBinding (rbac.authorization.k8s.io/v1) grant a role in one namespace or
+ * cluster-wide.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -10,29 +13,36 @@ import { closedObject, list, objectShape, oneOf, optional, text, withDefault } f
 const { group } = names.Role;
 
 const subjectShape = closedObject({
-  kind: oneOf(['User', 'Group', 'ServiceAccount'], 'What it is.'),
-  apiGroup: optional(text('Set by the server.')),
+  kind: oneOf(['User', 'Group', 'ServiceAccount'], 'The kind of the subject.'),
+  apiGroup: optional(text('The API group of the subject. Defaulted by the server.')),
   name: text('Name of the user, group or service account.', { minLength: 1 }),
-  namespace: optional(text('Of a service account.')),
+  namespace: optional(text('The namespace of the subject, if it is a service account.')),
 });
 
 const members = {
-  subjects: withDefault(list(subjectShape, 'Who has the role.'), []),
+  subjects: withDefault(
+    list(subjectShape, 'The users, groups and service accounts that are granted the role.'),
+    [],
+  ),
   roleRef: closedObject(
     {
       apiGroup: withDefault(oneOf(['', group], 'API group of the role.'), group),
       kind: oneOf(['Role', 'ClusterRole'], 'A Role of the same namespace, or a ClusterRole.'),
       name: text('Name of the role.', { minLength: 1 }),
     },
-    { description: 'The role they have. Cannot be changed: make a new binding.' },
+    { description: 'The role to grant. Immutable; create a new binding to change it.' },
   ),
 };
 
-const roleBindingShape = objectShape(names.RoleBinding, members, 'Who has a role in its namespace.');
+const roleBindingShape = objectShape(
+  names.RoleBinding,
+  members,
+  'A RoleBinding grants a role to subjects within its namespace.',
+);
 const clusterRoleBindingShape = objectShape(
   names.ClusterRoleBinding,
   members,
-  'Who has a ClusterRole everywhere.',
+  'A ClusterRoleBinding grants a ClusterRole to subjects cluster-wide.',
 );
 
 export type RoleBinding = Static<typeof roleBindingShape>;
@@ -46,7 +56,7 @@ const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
   {
     name: 'Role',
     type: 'string',
-    description: 'The role.',
+    description: 'The role that the binding grants.',
     cell: ({ roleRef }) => `${roleRef.kind}/${roleRef.name}`,
   },
   ageColumn,
@@ -54,7 +64,7 @@ const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
     name: 'Subjects',
     type: 'string',
     priority: 1,
-    description: 'Who has it.',
+    description: 'The subjects that are granted the role.',
     cell: ({ subjects }) =>
       subjects.map(({ namespace, name }) => (namespace ? `${namespace}/${name}` : name)).join(','),
   },
@@ -62,7 +72,7 @@ const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
 
 export const roleBindingKind = defineKind<RoleBinding>({
   ...names.RoleBinding,
-  description: 'Who has a role in its namespace.',
+  description: 'A RoleBinding grants a role to subjects within its namespace.',
   schema: roleBindingShape,
   statusSubresource: false,
   columns,
@@ -71,7 +81,7 @@ export const roleBindingKind = defineKind<RoleBinding>({
 
 export const clusterRoleBindingKind = defineKind<ClusterRoleBinding>({
   ...names.ClusterRoleBinding,
-  description: 'Who has a ClusterRole everywhere.',
+  description: 'A ClusterRoleBinding grants a ClusterRole to subjects cluster-wide.',
   schema: clusterRoleBindingShape,
   statusSubresource: false,
   columns,
@@ -83,28 +93,41 @@ export const clusterRoleBindingKind = defineKind<ClusterRoleBinding>({
       ...roleRefCauses(binding, old),
       ...(binding.roleRef.kind === 'ClusterRole'
         ? []
-        : [{ field: 'roleRef.kind', message: 'must be ClusterRole: a Role is of one namespace' }]),
+        : [
+            {
+              field: 'roleRef.kind',
+              message: 'must be ClusterRole, because a Role is limited to one namespace',
+            },
+          ]),
     ],
   },
 });
 
-/** Typed clients send an empty group where none is said. */
+/** Defaults the API groups. Typed clients send an empty string for an unset group. */
 function defaultGroups({ subjects, roleRef }: Binding): void {
   roleRef.apiGroup ||= group;
   for (const subject of subjects) subject.apiGroup ||= subject.kind === 'ServiceAccount' ? '' : group;
 }
 
-/** In a namespace, an account without one is of the same. */
+/**
+ * Requires a namespace on the service accounts of a ClusterRoleBinding. In a RoleBinding it defaults to the
+ * binding's namespace.
+ */
 function accountCauses({ subjects }: Binding): Cause[] {
   return subjects.flatMap(({ kind, namespace }, index): Cause[] =>
     kind === 'ServiceAccount' && !namespace
-      ? [{ field: `subjects[${index}].namespace`, message: 'is needed for a service account' }]
+      ? [
+          {
+            field: `subjects[${index}].namespace`,
+            message: 'a ServiceAccount subject must specify its namespace',
+          },
+        ]
       : [],
   );
 }
 
 function roleRefCauses({ roleRef }: Binding, old?: Binding): Cause[] {
   if (!old || isDeepStrictEqual(old.roleRef, roleRef)) return [];
-  const message = 'cannot be changed: make a new binding';
+  const message = 'cannot be changed; create a new binding instead';
   return [{ field: 'roleRef', message, reason: 'FieldValueForbidden' }];
 }

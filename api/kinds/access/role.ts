@@ -1,5 +1,6 @@
 /**
- * Role and ClusterRole (rbac.authorization.k8s.io/v1): what somebody may do, in one namespace or everywhere.
+ * Role and ClusterRole (rbac.authorization.k8s.io/v1): sets of permissions for one namespace or for the whole
+ * cluster.
  */
 import type { Static } from 'typebox';
 import { pathSegmentError } from '../../meta/names.ts';
@@ -8,9 +9,12 @@ import { names } from '../names.ts';
 import { closedObject, labelSelectorShape, list, objectShape, optional, withDefault } from '../shapes.ts';
 import { policyRuleShape, ruleCauses } from './policy-rule.ts';
 
-const rules = withDefault(list(policyRuleShape, 'What is allowed; there is nothing that forbids.'), []);
+const rules = withDefault(
+  list(policyRuleShape, 'The permissions of the role. Rules only allow access; there are no deny rules.'),
+  [],
+);
 
-const roleShape = objectShape(names.Role, { rules }, 'What somebody may do in its namespace.');
+const roleShape = objectShape(names.Role, { rules }, 'A Role is a set of permissions within a namespace.');
 
 const clusterRoleShape = objectShape(
   names.ClusterRole,
@@ -20,14 +24,14 @@ const clusterRoleShape = objectShape(
       closedObject(
         {
           clusterRoleSelectors: optional(
-            list(labelSelectorShape, 'Each finds ClusterRoles by their labels.'),
+            list(labelSelectorShape, 'Label selectors for the ClusterRoles to aggregate.'),
           ),
         },
-        { description: 'Other ClusterRoles whose rules are part of this one.' },
+        { description: 'Selects other ClusterRoles whose rules are aggregated into this one.' },
       ),
     ),
   },
-  'What somebody may do everywhere, or in the namespaces it is bound in.',
+  'A ClusterRole is a set of permissions that can be granted cluster-wide or in individual namespaces.',
 );
 
 export type Role = Static<typeof roleShape>;
@@ -35,7 +39,7 @@ export type ClusterRole = Static<typeof clusterRoleShape>;
 
 export const roleKind = defineKind<Role>({
   ...names.Role,
-  description: 'What somebody may do in its namespace.',
+  description: 'A Role is a set of permissions within a namespace.',
   schema: roleShape,
   statusSubresource: false,
   columns: [nameColumn, ageColumn],
@@ -47,7 +51,8 @@ export const roleKind = defineKind<Role>({
 
 export const clusterRoleKind = defineKind<ClusterRole>({
   ...names.ClusterRole,
-  description: 'What somebody may do everywhere, or in the namespaces it is bound in.',
+  description:
+    'A ClusterRole is a set of permissions that can be granted cluster-wide or in individual namespaces.',
   schema: clusterRoleShape,
   statusSubresource: false,
   columns: [nameColumn, ageColumn],

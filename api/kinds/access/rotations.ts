@@ -1,16 +1,19 @@
 /**
- * The entries of the credentials record for a rotation of the cluster CA or of the service account keys. A command writes the
- * phase; every machine does what the phase asks and reports it: servers in the record, nodes in an annotation of their Node.
- * The command goes on when all have reported (docs/design/0055).
+ * The entries of the credentials record that track a rotation of the cluster CA or the service account keys.
+ * The rotation command writes a phase. Each machine carries it out and reports completion: servers in the
+ * record, nodes in an annotation on their Node. The command advances when all machines have reported
+ * (docs/design/0055).
  */
 
 export interface Rotation<Phase extends string> {
-  /** Greater than that of every earlier rotation. */
+  /** The rotation's ID, which is greater than the ID of every earlier rotation. */
   id: number;
   phase: Phase;
 }
 
-/** Where a rotation and the reports of its machines are. */
+/**
+ * The ConfigMap keys and the Node annotation that hold a rotation's state and the machines' progress reports.
+ */
 export interface RotationNames {
   key: string;
   reportPrefix: string;
@@ -18,15 +21,17 @@ export interface RotationNames {
 }
 
 export interface ServerReport {
-  /** The last step that it has completed: see `stepOf`. */
+  /** The last step that the server has completed; see `stepOf`. */
   step: string;
-  /** In the phase Prepare of a CA rotation: PEM of the signing request for its next intermediate CA. */
+  /**
+   * The PEM signing request for the server's next intermediate CA. Set in the Prepare phase of a CA rotation.
+   */
   request?: string;
 }
 
 export const stepOf = ({ id, phase }: Rotation<string>): string => `${id}/${phase}`;
 
-/** Keys of a ConfigMap have no colons. */
+/** Returns the key of a server's report. Colons are replaced because ConfigMap keys cannot contain them. */
 export const reportKey = ({ reportPrefix }: RotationNames, address: string): string =>
   reportPrefix + address.replaceAll(':', '-');
 
@@ -49,7 +54,7 @@ export type CaPhase = (typeof caPhases)[number];
 export interface CaRotation extends Rotation<CaPhase> {
   /** PEM of the new root CA; absent in the phase Prepare. */
   root?: string;
-  /** PEM of each server's new intermediate CA, by its address. */
+  /** Each server's new intermediate CA certificate (PEM), indexed by server address. */
   authorities?: Record<string, string>;
 }
 

@@ -1,4 +1,7 @@
-/** ServiceAccount (core/v1): a name for programs; its tokens are asked for one by one (`kubectl create token`). */
+/**
+ * ServiceAccount (core/v1): an identity for programs. Its tokens are issued on request (`kubectl create
+ * token`).
+ */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -9,20 +12,24 @@ const secretShape = closedObject({ name: optional(text('Name of the Secret, in t
 const serviceAccountShape = objectShape(
   names.ServiceAccount,
   {
-    secrets: optional(list(objectReferenceShape, 'Secrets that go with the account.', { mergeKey: 'name' })),
+    secrets: optional(
+      list(objectReferenceShape, 'The Secrets associated with this service account.', { mergeKey: 'name' }),
+    ),
     imagePullSecrets: optional(list(secretShape, 'Secrets to pull images with.')),
     automountServiceAccountToken: optional(
-      choice('false: tasks of the account find no token of it, unless they say otherwise.'),
+      choice(
+        'If false, no API token is mounted into tasks that use this account, unless the task overrides this.',
+      ),
     ),
   },
-  'A name for programs that talk to the API.',
+  'A ServiceAccount is an identity for programs that call the API.',
 );
 
 export type ServiceAccount = Static<typeof serviceAccountShape>;
 
 export const serviceAccountKind = defineKind<ServiceAccount>({
   ...names.ServiceAccount,
-  description: 'A name for programs that talk to the API.',
+  description: 'A ServiceAccount is an identity for programs that call the API.',
   schema: serviceAccountShape,
   statusSubresource: false,
   columns: [
@@ -30,7 +37,7 @@ export const serviceAccountKind = defineKind<ServiceAccount>({
     {
       name: 'Secrets',
       type: 'integer',
-      description: 'Number of secrets that go with it.',
+      description: 'The number of Secrets associated with the service account.',
       cell: ({ secrets = [] }) => secrets.length,
     },
     ageColumn,

@@ -1,4 +1,4 @@
-/** Which requests a policy, or one of its bindings, is about. */
+/** Selects the requests that an admission policy or policy binding applies to. */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { validateSelector } from '../selector-rules.ts';

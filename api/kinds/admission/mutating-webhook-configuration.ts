@@ -1,16 +1,22 @@
-/** MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may change what is to be stored. */
+/**
+ * MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): webhooks that may modify objects before
+ * they are stored.
+ */
 import type { Static } from 'typebox';
 import { defineKind } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, objectShape, oneOf, withDefault } from '../shapes.ts';
 import { webhookCauses, webhookColumns, webhookFields, webhooksOf } from './webhook.ts';
 
-const description = 'Servers that are asked what to change in something before it is stored.';
+const description = 'Configures admission webhooks that may modify an object before it is stored.';
 
 const webhookShape = closedObject({
   ...webhookFields,
   reinvocationPolicy: withDefault(
-    oneOf(['Never', 'IfNeeded'], 'Whether to ask again when others have changed the object since.'),
+    oneOf(
+      ['Never', 'IfNeeded'],
+      'Whether to call the webhook again if the object was modified after the first call.',
+    ),
     'Never',
   ),
 });

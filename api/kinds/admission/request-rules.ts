@@ -1,6 +1,6 @@
 /**
- * Which requests something is asked about, before what they write is stored: rules, selectors and conditions, the same
- * for webhooks and for policies.
+ * The rules, selectors and match conditions that decide which requests go through an admission webhook or
+ * policy.
  */
 import type { Static } from 'typebox';
 import { messageOf } from '../../../lib/errors.ts';
@@ -15,39 +15,53 @@ export type Operation = Exclude<(typeof operations)[number], '*'>;
 const words = (description: string) => optional(list(text(''), description));
 
 const ruleFields = {
-  operations: optional(list(oneOf(operations, 'What is done.'), 'What is done; `*` is everything.')),
-  apiGroups: words('API groups; `*` are all.'),
-  apiVersions: words('API versions; `*` are all.'),
+  operations: optional(
+    list(oneOf(operations, 'An operation to match.'), 'The operations to match. `*` matches all operations.'),
+  ),
+  apiGroups: words('The API groups to match. `*` matches all groups.'),
+  apiVersions: words('The API versions to match. `*` matches all versions.'),
   resources: words('`pods`, `pods/status`, `pods/*`, `*/scale`, `*` or `*/*`.'),
   scope: withDefault(
-    oneOf(['*', 'Cluster', 'Namespaced'], 'Whether objects in namespaces are meant, or those in none.'),
+    oneOf(
+      ['*', 'Cluster', 'Namespaced'],
+      'Whether to match namespaced resources, cluster-scoped resources, or both (*).',
+    ),
     '*',
   ),
 };
 
-export const rulesShape = list(closedObject(ruleFields), 'What is asked about: one of them must match.');
+export const rulesShape = list(
+  closedObject(ruleFields),
+  'The operations and resources to match. A request matches if any rule does.',
+);
 
 export const namedRulesShape = list(
-  closedObject({ ...ruleFields, resourceNames: words('Only objects of these names.') }),
-  'What is asked about: one of them must match.',
+  closedObject({ ...ruleFields, resourceNames: words('Restricts the rule to objects with these names.') }),
+  'The operations and resources to match. A request matches if any rule does.',
 );
 
 export const matchConditionsShape = list(
   closedObject({
-    name: withDefault(text('What errors call it.'), ''),
-    expression: withDefault(text('A CEL expression that gives true or false.'), ''),
+    name: withDefault(text('The name of the condition, used in error messages.'), ''),
+    expression: withDefault(text('A CEL expression that evaluates to true or false.'), ''),
   }),
-  'What must be true of a request, beside the rules.',
+  'Conditions that a request must meet in addition to the rules.',
   { mapKeys: ['name'] },
 );
 
 export const matchPolicyField = withDefault(
-  oneOf(['Equivalent', 'Exact'], 'Equivalent: also requests for the same objects in another version.'),
+  oneOf(
+    ['Equivalent', 'Exact'],
+    'Equivalent also matches requests for the same resource in another API version; Exact does not.',
+  ),
   'Equivalent',
 );
 
 export const failurePolicyField = withDefault(
-  oneOf(['Fail', 'Ignore'], 'Whether a request is refused when there is no answer.'),
+  oneOf(
+    ['Fail', 'Ignore'],
+    'Whether to reject (Fail) or admit (Ignore) a request if the check itself fails.',
+  ),
   'Fail',
 );
 
@@ -105,7 +119,7 @@ function resourceCauses(resources: readonly string[], path: string): Cause[] {
   ];
 }
 
-/** What conditions may speak of. */
+/** The variables available to match conditions, and the required result type. */
 export const conditionTerms: CelTerms = {
   variables: { object: 'dyn', oldObject: 'dyn', request: 'dyn', authorizer: 'Authorizer' },
   result: 'bool',
@@ -141,7 +155,7 @@ export function conditionCauses(
   });
 }
 
-/** What is wrong with a CEL expression. */
+/** Compiles a CEL expression and returns its validation errors. */
 export function expressionCauses(expression: string, path: string, terms: CelTerms): Cause[] {
   if (expression.trim() === '') return causeIf(path, 'Required value', 'FieldValueRequired');
   try {

@@ -1,4 +1,4 @@
-/** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where a policy is in force, and how strictly. */
+/** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where and how a policy is enforced. */
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { forbidden, requiredValue } from '../causes.ts';
@@ -17,36 +17,44 @@ import {
 } from '../shapes.ts';
 import { matchCauses, matchResourcesShape } from './match-resources.ts';
 
-const description = 'Puts a ValidatingAdmissionPolicy in force.';
+const description = 'Enforces a ValidatingAdmissionPolicy on the matching requests.';
 
 const bindingShape = objectShape(
   names.ValidatingAdmissionPolicyBinding,
   {
     spec: closedObject(
       {
-        policyName: withDefault(text('The policy.'), ''),
+        policyName: withDefault(text('The name of the ValidatingAdmissionPolicy to enforce.'), ''),
         paramRef: optional(
           closedObject(
             {
-              name: optional(text('The object of this name.')),
-              namespace: optional(text('Where it is; absent: in the namespace of the request.')),
+              name: optional(text('The name of the parameter object.')),
+              namespace: optional(
+                text('The namespace of the parameter object. Defaults to the namespace of the request.'),
+              ),
               selector: optional(labelSelectorShape),
               parameterNotFoundAction: optional(
-                oneOf(['Allow', 'Deny'], 'What holds when there is no such object.'),
+                oneOf(
+                  ['Allow', 'Deny'],
+                  'Whether to allow or deny the request if no parameter object is found.',
+                ),
               ),
             },
-            { description: 'The objects that rules know as `params`, one after the other.' },
+            {
+              description:
+                'Selects the parameter objects. The policy is evaluated once for each, as `params`.',
+            },
           ),
         ),
         matchResources: optional(matchResourcesShape),
         validationActions: optional(
           list(
-            oneOf(['Audit', 'Deny', 'Warn'], 'One of them.'),
-            'What becomes of a request that breaks a rule.',
+            oneOf(['Audit', 'Deny', 'Warn'], 'An enforcement action.'),
+            'The actions to take when a request fails validation.',
           ),
         ),
       },
-      { description: 'The policy, and where it is in force.' },
+      { description: 'The policy to enforce, and the requests that it applies to.' },
     ),
   },
   description,
@@ -65,13 +73,13 @@ export const validatingAdmissionPolicyBindingKind = defineKind<ValidatingAdmissi
     {
       name: 'PolicyName',
       type: 'string',
-      description: 'The policy.',
+      description: 'The name of the bound policy.',
       cell: ({ spec }) => spec.policyName,
     },
     {
       name: 'ParamRef',
       type: 'string',
-      description: 'Its parameters.',
+      description: 'The parameter object passed to the policy.',
       cell: ({ spec: { paramRef } }) =>
         paramRef ? [paramRef.namespace ?? '*', paramRef.name ?? '*'].join('/') : '<unset>',
     },

@@ -1,4 +1,7 @@
-/** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): rules in CEL that may refuse what is to be stored. */
+/**
+ * ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): CEL rules that may reject an object before it
+ * is stored.
+ */
 import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
@@ -26,7 +29,8 @@ import {
   matchConditionsShape,
 } from './request-rules.ts';
 
-const description = 'Rules in CEL for what may be stored. A binding puts them in force.';
+const description =
+  'CEL rules that validate objects before they are stored. A policy takes effect only through a binding.';
 
 const policyShape = objectShape(
   names.ValidatingAdmissionPolicy,
@@ -36,10 +40,10 @@ const policyShape = objectShape(
         paramKind: optional(
           closedObject(
             {
-              apiVersion: withDefault(text('Its group and version.'), ''),
-              kind: withDefault(text('Its name.'), ''),
+              apiVersion: withDefault(text('The API group and version of the parameter objects.'), ''),
+              kind: withDefault(text('The kind of the parameter objects.'), ''),
             },
-            { description: 'The kind of the objects that rules know as `params`.' },
+            { description: 'The kind of the objects that expressions can access as `params`.' },
           ),
         ),
         matchConstraints: optional(matchResourcesShape),
@@ -47,47 +51,58 @@ const policyShape = objectShape(
         variables: optional(
           list(
             closedObject({
-              name: withDefault(text('Rules know it as `variables.<name>`.'), ''),
+              name: withDefault(
+                text('The name of the variable. Expressions access it as `variables.<name>`.'),
+                '',
+              ),
               expression: withDefault(text('A CEL expression.'), ''),
             }),
-            'Values that several rules need; each may use those before it.',
+            'Named values that expressions can share. A variable may refer to earlier variables.',
             { mapKeys: ['name'] },
           ),
         ),
         validations: optional(
           list(
             closedObject({
-              expression: withDefault(text('A CEL expression that is true for what may be stored.'), ''),
-              message: optional(text('What to say otherwise.')),
-              messageExpression: optional(text('The same as a CEL expression.')),
+              expression: withDefault(
+                text('A CEL expression that must evaluate to true for the request to be admitted.'),
+                '',
+              ),
+              message: optional(text('The message to return when validation fails.')),
+              messageExpression: optional(
+                text('A CEL expression that computes the message to return when validation fails.'),
+              ),
               reason: optional(
                 oneOf(
                   ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized'],
-                  'Reason of the answer.',
+                  'The status reason to return when validation fails.',
                 ),
               ),
             }),
-            'The rules.',
+            'The CEL rules that requests must satisfy.',
           ),
         ),
         auditAnnotations: optional(
           list(
             closedObject({
-              key: text('The annotation is called `<policy>/<key>`.'),
-              valueExpression: withDefault(text('A CEL expression that gives text, or null for none.'), ''),
+              key: text('The key of the audit annotation, which is recorded as `<policy>/<key>`.'),
+              valueExpression: withDefault(
+                text('A CEL expression that evaluates to the annotation value, or to null to omit it.'),
+                '',
+              ),
             }),
-            'What to write into the audit log.',
+            'Annotations to add to the audit log entry of the request.',
             { mapKeys: ['key'] },
           ),
         ),
         failurePolicy: failurePolicyField,
       },
-      { description: 'The rules, and what they are about.' },
+      { description: 'The validation rules and the requests that they apply to.' },
     ),
     status: withDefault(
       closedObject({
         observedGeneration: optional(Type.Integer()),
-        typeChecking: optional(kept('Not written here.')),
+        typeChecking: optional(kept('Type checking results. Gantry does not populate this field.')),
         conditions: optional(conditionsShape),
       }),
       {},
@@ -109,13 +124,13 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
     {
       name: 'Validations',
       type: 'integer',
-      description: 'How many rules it has.',
+      description: 'The number of validations in the policy.',
       cell: ({ spec }) => spec.validations?.length ?? 0,
     },
     {
       name: 'ParamKind',
       type: 'string',
-      description: 'The kind of its parameters.',
+      description: 'The kind of the parameter objects of the policy.',
       cell: ({ spec: { paramKind } }) =>
         paramKind ? `${paramKind.apiVersion}/${paramKind.kind}` : '<unset>',
     },
@@ -124,7 +139,10 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
   strategy: { validate: ({ metadata, spec }) => policyCauses(metadata.name, spec) },
 });
 
-/** What the rules of a policy may speak of, when the first `known` of its variables have a value. */
+/**
+ * Returns the CEL variables available to a policy's expressions, including the first `known` entries of
+ * spec.variables.
+ */
 export function policyTerms({ paramKind, variables = [] }: PolicySpec, known = variables.length): CelTerms {
   const properties = Object.fromEntries(variables.slice(0, known).map(({ name }) => [name, {}]));
   return {

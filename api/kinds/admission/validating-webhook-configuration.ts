@@ -1,11 +1,14 @@
-/** ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may refuse what is to be stored. */
+/**
+ * ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): webhooks that may reject an object before
+ * it is stored.
+ */
 import type { Static } from 'typebox';
 import { defineKind } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, objectShape } from '../shapes.ts';
 import { webhookCauses, webhookColumns, webhookFields, webhooksOf } from './webhook.ts';
 
-const description = 'Servers that are asked whether something may be stored.';
+const description = 'Configures admission webhooks that accept or reject an object before it is stored.';
 
 const configurationShape = objectShape(
   names.ValidatingWebhookConfiguration,

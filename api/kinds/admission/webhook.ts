@@ -1,4 +1,7 @@
-/** A webhook of either configuration: where it is, what it is asked about, and what holds when it does not answer. */
+/**
+ * The fields common to mutating and validating webhooks: the endpoint, the requests to match and the failure
+ * policy.
+ */
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
@@ -18,7 +21,7 @@ import {
 } from './request-rules.ts';
 
 export const webhookFields = {
-  name: text('A domain name of its own, such as images.example.com.'),
+  name: text('The unique, fully qualified name of the webhook, such as images.example.com.'),
   clientConfig: clientConfigShape,
   rules: optional(rulesShape),
   failurePolicy: failurePolicyField,
@@ -26,22 +29,36 @@ export const webhookFields = {
   ...selectorFields,
   matchConditions: optional(matchConditionsShape),
   sideEffects: optional(
-    oneOf(['None', 'NoneOnDryRun'], 'Whether being asked has consequences elsewhere, but for dry runs.'),
+    oneOf(
+      ['None', 'NoneOnDryRun'],
+      'Whether calling the webhook has no side effects at all (None) or none on dry runs (NoneOnDryRun).',
+    ),
   ),
-  timeoutSeconds: withDefault(Type.Integer({ description: 'How long an answer may take, 1 to 30.' }), 10),
+  timeoutSeconds: withDefault(
+    Type.Integer({ description: 'The timeout for a call to the webhook, from 1 to 30 seconds.' }),
+    10,
+  ),
   admissionReviewVersions: optional(
-    list(text('v1 or v1beta1.'), 'Versions of AdmissionReview that it reads; the first known one is sent.'),
+    list(
+      text('v1 or v1beta1.'),
+      'The AdmissionReview versions that the webhook accepts. The API server sends the first one that it supports.',
+    ),
   ),
 };
 
 const webhookShape = closedObject(webhookFields);
 export type Webhook = Static<typeof webhookShape>;
 
-/** Items have a name, by which patches and appliers tell them apart. */
+/**
+ * Returns the schema of a webhook list. Strategic merge patch and server-side apply merge its items by name.
+ */
 export const webhooksOf = <S extends Parameters<typeof list>[0]>(shape: S) =>
-  withDefault(list<S>(shape, 'They are asked in this order.', { mapKeys: ['name'] }), []);
+  withDefault(
+    list<S>(shape, 'The webhooks, in the order in which they are called.', { mapKeys: ['name'] }),
+    [],
+  );
 
-/** Those that this server can send. */
+/** The AdmissionReview versions that the API server can send. */
 export const reviewVersions: readonly string[] = ['v1', 'v1beta1'];
 
 export function webhookCauses(webhooks: readonly Webhook[]): Cause[] {
@@ -97,7 +114,7 @@ export const webhookColumns: readonly Column<KubeObject & { webhooks: readonly u
   {
     name: 'Webhooks',
     type: 'integer',
-    description: 'How many there are.',
+    description: 'The number of webhooks in the configuration.',
     cell: ({ webhooks }) => webhooks.length,
   },
   ageColumn,

@@ -1,6 +1,7 @@
 /**
- * What Kubernetes' own signers sign: certificates for clients of the API server, and for node agents as clients and as
- * servers; the rules and their words are kube-controller-manager's. And what Gantry's sign: authorities for its servers. Pure.
+ * Checks certificate requests against the rules of each signer. The Kubernetes signers issue API client
+ * certificates and node client and serving certificates, with the rules and messages of
+ * kube-controller-manager. Gantry's signers issue intermediate CAs for its servers. Pure functions.
  */
 
 import type { ObjectMeta } from '../../meta/object-meta.ts';
@@ -13,7 +14,10 @@ export const kubernetesSigners = {
   nodeServer: 'kubernetes.io/kubelet-serving',
 } as const;
 
-/** Intermediate authorities: their owner signs for the cluster, or for its store, with a key that never left it. */
+/**
+ * Signers of intermediate CAs. With one, a server signs cluster or etcd certificates using a key that never
+ * leaves that server.
+ */
 export const gantrySigners = {
   authority: 'gantry.dev/authority',
   storeAuthority: 'gantry.dev/store-authority',
@@ -21,10 +25,15 @@ export const gantrySigners = {
 
 export const nodeUserPrefix = 'system:node:';
 
-/** Who is in them may do everything, or become somebody who may: such certificates nobody gets by asking. */
+/**
+ * Groups that have, or can escalate to, full permissions. A signing request for one of them is never granted.
+ */
 export const almightyGroups = ['system:masters', 'system:gantry', serversGroup];
 
-/** Of a request: names and addresses that the API server knows to be those of who asks; only it writes this. */
+/**
+ * On a signing request: the host names and addresses that the API server has verified as the requester's.
+ * Only the API server sets it.
+ */
 const vouchedAnnotation = 'gantry.dev/vouched-hosts';
 
 export function vouchedHosts({ annotations = {} }: Pick<ObjectMeta, 'annotations'>): string[] {
@@ -38,14 +47,14 @@ export function vouchFor(metadata: Pick<ObjectMeta, 'annotations'>, hosts: reado
   else delete metadata.annotations;
 }
 
-/** What a request in PKCS #10 asks for. */
+/** The subject and alternative names in a PKCS #10 certificate request. */
 export interface AskedCertificate {
   commonName: string;
   organizations: readonly string[];
   names: readonly { type: 'dns' | 'ip' | 'email' | 'url'; value: string }[];
 }
 
-/** Undefined: it may be signed. */
+/** The reason why a request cannot be signed, or undefined if it can. */
 export type Refusal = string | undefined;
 
 function almightyGroup({ organizations }: AskedCertificate): Refusal {
@@ -57,7 +66,7 @@ export function forbiddenGroup(group: string): string {
   return `use of ${kubernetesSigners.client} signer with ${group} group is not allowed`;
 }
 
-/** Whether one of these signers is asked, and why it refuses. */
+/** Returns the reason why the named signer rejects the request, or undefined if it may sign. */
 export function whyNotSigned(
   signerName: string,
   asked: AskedCertificate,
@@ -93,9 +102,9 @@ export function whyNotSigned(
     case serviceSigner:
       return asked.names.length === 1 && taskOfHost(asked.names[0]?.value ?? '')
         ? undefined
-        : 'the one subjectAltName is to say for which task of a node it is: <task>.<namespace>.task';
+        : 'the request must have exactly one subjectAltName, of the form <task>.<namespace>.task';
     default:
-      return 'no such signer';
+      return `unknown signer "${signerName}"`;
   }
 }
 
@@ -124,7 +133,9 @@ function clientUsages(usages: readonly string[]): Refusal {
     : 'missing required usage for client certificate: client auth';
 }
 
-/** Only keys of RSA encipher others. */
+/**
+ * Requires exactly the usages for `purpose`. "key encipherment" is optional because only RSA keys support it.
+ */
 function exactUsages(usages: readonly string[], purpose: string): Refusal {
   const needed = ['digital signature', purpose];
   const all = [...needed, 'key encipherment'].sort();

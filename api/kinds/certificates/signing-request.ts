@@ -1,6 +1,7 @@
 /**
- * CertificateSigningRequest (certificates.k8s.io/v1): who asked for which certificate, and whether people approve. The signer
- * writes the certificate into its status: controllers/certificate-signer for Kubernetes' own signers, else a program of somebody's.
+ * CertificateSigningRequest (certificates.k8s.io/v1): a request for a certificate, and its approval state.
+ * The signer writes the certificate into the status: controllers/certificate-signer for the built-in signers,
+ * an external program for others.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Condition } from '../../meta/conditions.ts';
@@ -25,22 +26,35 @@ export const verdicts = ['Approved', 'Denied'];
 const leastSeconds = 600;
 
 export const signingRequestKind = messageKind<SigningRequest>(names.CertificateSigningRequest, {
-  description: 'Asks a signer for a certificate; it issues one when the request is approved.',
+  description: 'A request for a certificate. The signer issues it once the request is approved.',
   columns: [
-    ['SignerName', 'Who is asked.', ({ spec }) => spec.signerName],
-    ['Requestor', 'Who asks.', ({ spec }) => spec.username],
-    ['RequestedDuration', 'For how long, in seconds.', ({ spec }) => shown(spec.expirationSeconds)],
-    ['Condition', 'What became of it.', ({ status }) => stateOf(status)],
+    ['SignerName', 'The signer that the request is addressed to.', ({ spec }) => spec.signerName],
+    ['Requestor', 'The user who created the request.', ({ spec }) => spec.username],
+    [
+      'RequestedDuration',
+      'The requested certificate lifetime, in seconds.',
+      ({ spec }) => shown(spec.expirationSeconds),
+    ],
+    [
+      'Condition',
+      'Whether the request is pending, approved, denied, failed or issued.',
+      ({ status }) => stateOf(status),
+    ],
   ],
   selectableFields: { 'spec.signerName': ({ spec }) => spec.signerName },
   validate: ({ spec }, old) => [
     ...(old && !isDeepStrictEqual(spec, old.spec) ? [{ field: 'spec', message: 'field is immutable' }] : []),
     ...(Buffer.from(spec.request, 'base64').toString().includes('-----BEGIN CERTIFICATE REQUEST-----')
       ? []
-      : [{ field: 'spec.request', message: 'must be a certificate request in PEM' }]),
+      : [{ field: 'spec.request', message: 'must be a PEM-encoded certificate request' }]),
     ...(spec.signerName.includes('/')
       ? []
-      : [{ field: 'spec.signerName', message: 'must be a domain, a slash and a name' }]),
+      : [
+          {
+            field: 'spec.signerName',
+            message: 'must have the form <domain>/<name>, such as example.com/signer',
+          },
+        ]),
     ...((spec.expirationSeconds ?? leastSeconds) < leastSeconds
       ? [
           {

@@ -1,4 +1,6 @@
-/** ComponentStatus (core/v1): whether the parts of the control plane work. Computed when asked for, never stored. */
+/**
+ * ComponentStatus (core/v1): the health of a control plane component. Computed on request and never stored.
+ */
 import Type, { type Static } from 'typebox';
 import { anyKind, defineKind, nameColumn } from '../define-kind.ts';
 import { closedObject, list, objectShape, optional } from '../shapes.ts';
@@ -22,8 +24,8 @@ const condition = closedObject({
 });
 const shape = objectShape(
   names,
-  { conditions: list(condition, 'One: Healthy.') },
-  'Whether a part of the control plane works.',
+  { conditions: list(condition, 'The conditions of the component. The only type is Healthy.') },
+  'The health of a control plane component.',
 );
 
 export type ComponentStatus = Static<typeof shape>;
@@ -33,7 +35,7 @@ const healthOf = ({ conditions }: ComponentStatus) => conditions[0];
 export const componentStatusKind = anyKind(
   defineKind<ComponentStatus>({
     ...names,
-    description: 'Whether a part of the control plane works.',
+    description: 'The health of a control plane component.',
     verbs: ['get', 'list'],
     schema: shape,
     statusSubresource: false,
@@ -42,19 +44,19 @@ export const componentStatusKind = anyKind(
       {
         name: 'Status',
         type: 'string',
-        description: 'Healthy or not.',
+        description: 'Whether the component is healthy.',
         cell: (component) => (healthOf(component)?.status === 'True' ? 'Healthy' : 'Unhealthy'),
       },
       {
         name: 'Message',
         type: 'string',
-        description: 'How that is known.',
+        description: 'The result of the health check.',
         cell: (component) => healthOf(component)?.message ?? '',
       },
       {
         name: 'Error',
         type: 'string',
-        description: 'What is wrong.',
+        description: 'The error from the health check, if it failed.',
         cell: (component) => healthOf(component)?.error ?? '',
       },
     ],

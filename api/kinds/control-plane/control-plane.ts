@@ -24,21 +24,21 @@ export interface ControlPlaneReport {
 }
 
 export interface ApiServerReport {
-  /** Of its machine, if `gantry server` or `gantry join` set that up. */
+  /** The name of the API server's machine, if it was set up by `gantry server` or `gantry join`. */
   name?: string;
   address: string;
-  /** Absent if it is ready. */
+  /** Why the API server is not ready. Unset if it is ready. */
   problem?: string;
 }
 
 export interface MemberReport {
-  /** Empty if it has never started. */
+  /** The etcd member's name. Empty if the member has never started. */
   name: string;
   peerUrl: string;
   isLearner: boolean;
   isLeader: boolean;
   sizeBytes?: number;
-  /** Absent if it responds and follows a leader. */
+  /** Why the member is unhealthy. Unset if it responds and has a leader. */
   problem?: string;
 }
 

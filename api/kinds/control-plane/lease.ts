@@ -1,4 +1,7 @@
-/** Lease (coordination.k8s.io/v1): who holds something, and until when. Node heartbeats and leader election. */
+/**
+ * Lease (coordination.k8s.io/v1): a lock with a holder and an expiry time, used for node heartbeats and
+ * leader election.
+ */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -9,25 +12,31 @@ const leaseShape = objectShape(
   {
     spec: withDefault(
       closedObject({
-        holderIdentity: optional(unlessAbsent(text('Who holds it; empty when released.'))),
-        leaseDurationSeconds: optional(count('How long a renewal is good for.')),
-        acquireTime: optional(text('When the holder got it; RFC 3339 with microseconds.')),
+        holderIdentity: optional(
+          unlessAbsent(text('The identity of the current holder. Empty if the lease has been released.')),
+        ),
+        leaseDurationSeconds: optional(
+          count('The number of seconds that the lease remains valid after a renewal.'),
+        ),
+        acquireTime: optional(
+          text('When the holder acquired the lease, in RFC 3339 format with microseconds.'),
+        ),
         renewTime: optional(text('When the holder last renewed it; RFC 3339 with microseconds.')),
-        strategy: optional(text('How the holder is chosen, where somebody else does that.')),
-        preferredHolder: optional(text('Who is to have it next.')),
-        leaseTransitions: optional(count('How often it changed hands.')),
+        strategy: optional(text('The strategy for choosing the holder in coordinated leader election.')),
+        preferredHolder: optional(text('The identity that should hold the lease next.')),
+        leaseTransitions: optional(count('The number of times that the holder has changed.')),
       }),
       {},
     ),
   },
-  'Who holds something, and until when.',
+  'A Lease is a lock with a holder and an expiry time.',
 );
 
 export type Lease = Static<typeof leaseShape>;
 
 export const leaseKind = defineKind<Lease>({
   ...names.Lease,
-  description: 'Who holds something, and until when.',
+  description: 'A Lease is a lock with a holder and an expiry time.',
   schema: leaseShape,
   statusSubresource: false,
   columns: [
@@ -35,7 +44,7 @@ export const leaseKind = defineKind<Lease>({
     {
       name: 'Holder',
       type: 'string',
-      description: 'Who holds it.',
+      description: 'The current holder of the lease.',
       cell: ({ spec }) => spec.holderIdentity ?? '',
     },
     ageColumn,

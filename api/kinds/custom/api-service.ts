@@ -1,6 +1,6 @@
 /**
- * APIService (apiregistration.k8s.io/v1): who serves a version of a group: this server itself, or another one behind a
- * service, to which requests are passed on.
+ * APIService (apiregistration.k8s.io/v1): declares whether a group version is served locally or proxied to an
+ * extension API server behind a Service.
  */
 import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
@@ -18,29 +18,44 @@ const apiServiceShape = objectShape(
     spec: closedObject(
       {
         group: withDefault(text('The API group.'), ''),
-        version: withDefault(text('One of its versions.'), ''),
+        version: withDefault(text('The API version within the group.'), ''),
         service: optional(
           closedObject(
             {
-              namespace: withDefault(text('Its namespace.'), ''),
-              name: withDefault(text('Its name.'), ''),
+              namespace: withDefault(text('The namespace of the Service.'), ''),
+              name: withDefault(text('The name of the Service.'), ''),
               port: withDefault(Type.Integer({ description: 'Port of the service.' }), servicePort),
             },
-            { description: 'In front of the server; absent: this server itself.' },
+            {
+              description:
+                'The Service of the extension API server. If unset, the group version is served locally.',
+            },
           ),
         ),
         caBundle: optional(
-          text('Certificates, PEM in base64, that the certificate of the server must lead to.'),
+          text('Base64-encoded PEM CA certificates used to verify the extension API server.'),
         ),
-        insecureSkipTLSVerify: optional(flag('Whether any certificate will do.')),
-        groupPriorityMinimum: withDefault(Type.Integer({ description: 'Groups with more come first.' }), 0),
-        versionPriority: withDefault(Type.Integer({ description: 'Versions with more come first.' }), 0),
+        insecureSkipTLSVerify: optional(
+          flag('Whether to skip verification of the certificate of the extension API server.'),
+        ),
+        groupPriorityMinimum: withDefault(
+          Type.Integer({
+            description: 'The priority of the group. Groups with higher values are listed first.',
+          }),
+          0,
+        ),
+        versionPriority: withDefault(
+          Type.Integer({
+            description: 'The priority of the version in its group. Higher values are listed first.',
+          }),
+          0,
+        ),
       },
-      { description: 'Which version it is, and who serves it.' },
+      { description: 'The group version and the server that handles it.' },
     ),
     status: withDefault(closedObject({ conditions: optional(conditionsShape) }), {}),
   },
-  'Who serves a version of an API group.',
+  'An APIService registers the server that handles a version of an API group.',
 );
 
 export type APIService = Static<typeof apiServiceShape>;
@@ -49,7 +64,7 @@ export const available = 'Available';
 
 export const apiServiceKind = defineKind<APIService>({
   ...names.APIService,
-  description: 'Who serves a version of an API group.',
+  description: 'An APIService registers the server that handles a version of an API group.',
   schema: apiServiceShape,
   statusSubresource: true,
   columns: [
@@ -57,13 +72,13 @@ export const apiServiceKind = defineKind<APIService>({
     {
       name: 'Service',
       type: 'string',
-      description: 'In front of the server.',
+      description: 'The Service of the extension API server, or Local.',
       cell: ({ spec: { service } }) => (service ? `${service.namespace}/${service.name}` : 'Local'),
     },
     {
       name: 'Available',
       type: 'string',
-      description: 'Whether it answers.',
+      description: 'Whether the API is available.',
       cell: ({ status }) => {
         const condition = conditionOf(status.conditions, available);
         if (!condition) return 'Unknown';
@@ -72,7 +87,7 @@ export const apiServiceKind = defineKind<APIService>({
     },
     ageColumn,
   ],
-  // That of the core group ends with a dot.
+  // Names are not DNS names: the core group's APIService ("v1.") ends with a dot.
   strategy: { nameError: pathSegmentError, validate: specCauses },
 });
 

@@ -1,6 +1,7 @@
 /**
- * Definitions of kinds that Gantry has itself, as manifests bring them along that bring the kinds of the Gateway API. Such a
- * definition changes nothing, and its end neither; but who waits for it finds it established.
+ * Recognizes CRDs for kinds that are built into Gantry, such as the Gateway API CRDs that many manifests
+ * include. Creating or deleting such a CRD has no effect, but it is reported as Established for clients that
+ * wait for it.
  */
 import { type KindNames, names } from '../names.ts';
 import type { CustomResourceDefinition } from './custom-definition-schema.ts';

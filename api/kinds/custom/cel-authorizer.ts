@@ -1,7 +1,10 @@
-/** Kubernetes' CEL library `authorizer`: expressions that ask what the user of a request may do. */
+/**
+ * The Kubernetes CEL library `authorizer`, which lets expressions check the permissions of the requesting
+ * user.
+ */
 import type { Environment } from '@marcbachmann/cel-js';
 
-/** What is asked about: a path, or objects. */
+/** The attributes of an authorization check, for a non-resource path or for a resource. */
 export interface AskedRight {
   verb: string;
   path?: string;
@@ -42,7 +45,7 @@ export class Authorizer {
   readonly decide: Decide;
   readonly requestResource: RightsCheck;
 
-  /** `requested`: what the request itself is about. */
+  /** `requested` is the resource that the admission request targets. */
   constructor(decide: Decide, requested: Omit<AskedRight, 'verb'>) {
     this.decide = decide;
     this.requestResource = new RightsCheck(decide, requested);

@@ -4,7 +4,7 @@ import { Optional } from '@marcbachmann/cel-js';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { formats } from '../formats.ts';
 
-/** What is wrong with the text; undefined when nothing is. */
+/** Returns a validation error for the text, or undefined if it is valid. */
 type Check = (text: string) => string | undefined;
 
 class Formats {}
@@ -22,7 +22,7 @@ const mustBe =
   (text) =>
     holds(text) ? undefined : `must be ${what}`;
 
-/** Prefixes, as of `generateName`, may end in a dash. */
+/** Adapts a check to name prefixes such as `generateName`, which may end in a dash. */
 const prefixOf =
   (check: Check): Check =>
   (text) =>
@@ -45,7 +45,7 @@ const checks: Readonly<Record<string, Check>> = {
   uuid: mustBe('a UUID', (text) => formats.uuid.test(text)),
   byte: mustBe('base64', (text) => formats.byte.test(text)),
   date: mustBe('a date', formats.date),
-  datetime: mustBe('a time of RFC 3339', formats['date-time']),
+  datetime: mustBe('an RFC 3339 timestamp', formats['date-time']),
 };
 
 export function namedFormats(environment: Environment): void {
