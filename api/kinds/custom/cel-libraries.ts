@@ -1,9 +1,9 @@
 /**
- * Kubernetes' CEL libraries: lists, sets, strings, regular expressions and quantities here, URLs, addresses and ranges in
- * cel-network.ts, named formats in cel-formats.ts.
+ * The Kubernetes CEL libraries for lists, sets, strings, regular expressions and quantities. URLs, IP
+ * addresses and CIDRs are in cel-network.ts, and named formats in cel-formats.ts.
  *
- * Invariant: no function takes longer than the text and lists it is given allow, and none makes a text longer than
- * `maxMadeText`.
+ * Invariant: the running time of each function is bounded by the size of its arguments, and no function
+ * returns a string longer than `maxResultLength`.
  */
 import { RE2JS } from '@bufbuild/re2';
 import type { Environment } from '@marcbachmann/cel-js';
@@ -12,9 +12,12 @@ import { namedFormats } from './cel-formats.ts';
 import { addresses, urls } from './cel-network.ts';
 import { formatted } from './cel-text.ts';
 
-/** Of texts that `replace` makes, in characters. */
+/** The maximum length, in characters, of a string produced by `replace` or `format`. */
 export const maxMadeText = 100_000;
-/** Stands in for `matches`, which the library gives to the backtracking RegExp of JavaScript. */
+/**
+ * The function substituted for `matches`, which the CEL library implements with JavaScript's backtracking
+ * RegExp.
+ */
 export const linearMatch = 'matchesInLinearTime';
 
 export function registerLibraries(environment: Environment): Environment {
@@ -55,7 +58,7 @@ function lists(environment: Environment): void {
     );
 }
 
-/** cel-go's `sets`: lists, of which order and repetitions do not matter. */
+/** cel-go's `sets` library, which compares lists ignoring order and duplicates. */
 class Sets {}
 
 function sets(environment: Environment): void {
@@ -79,7 +82,7 @@ function sets(environment: Environment): void {
     });
 }
 
-/** Equal values have equal keys, 1 and 1.0 too. */
+/** Returns a comparison key for each item. Equal values, including 1 and 1.0, have equal keys. */
 function keysOf(list: unknown): Set<string> {
   return new Set(
     items(list).map((item) =>
@@ -88,7 +91,7 @@ function keysOf(list: unknown): Set<string> {
   );
 }
 
-/** Those the library itself has not. */
+/** Registers the string functions that the CEL library lacks. */
 function strings(environment: Environment): void {
   environment
     .registerFunction('string.charAt(int): string', (text: string, at: bigint) => {
@@ -109,16 +112,20 @@ function strings(environment: Environment): void {
     );
 }
 
-/** The first `times` of them; all when negative. */
+/** Replaces the first `times` occurrences of `old`, or all of them if `times` is negative. */
 function replaced(text: string, old: string, { by, times }: { by: string; times: number }): string {
   const parts = text.split(old);
   const count = times < 0 ? parts.length - 1 : Math.min(times, parts.length - 1);
-  if (text.length + count * by.length > maxMadeText) throw new Error('the text becomes too long');
+  if (text.length + count * by.length > maxMadeText)
+    throw new Error(`the result would be longer than ${maxMadeText} characters`);
   const rest = parts.slice(count).join(old);
   return [...parts.slice(0, count), rest].join(by);
 }
 
-/** `find` and `findAll` are missing: the linear-time engine does not say where a match is. */
+/**
+ * Registers regular expression matching. `find` and `findAll` are unsupported because the linear-time engine
+ * does not report match positions.
+ */
 function regularExpressions(environment: Environment): void {
   environment.registerFunction(`string.${linearMatch}(string): bool`, (text: string, pattern: string) =>
     new RE2JS(pattern).test(text),

@@ -2,7 +2,7 @@
 import { BlockList, isIP } from 'node:net';
 import type { Environment } from '@marcbachmann/cel-js';
 
-/** As Go's url.ParseRequestURI: absolute, or a path from the root. */
+/** A URL as Go's url.ParseRequestURI accepts it: an absolute URL or an absolute path. */
 class Url {
   readonly text: URL;
   readonly isAbsolute: boolean;
@@ -106,7 +106,7 @@ export function addresses(environment: Environment): void {
     .registerFunction('Cidr.prefixLength(): int', ({ bits }: Cidr) => BigInt(bits));
 }
 
-/** Ranges of Go's net/netip, of IPv4 and IPv6. */
+/** The IPv4 and IPv6 address ranges that Go's net/netip uses to classify addresses. */
 const unspecified = ['0.0.0.0/32', '::/128'];
 const loopback = ['127.0.0.0/8', '::1/128'];
 const multicast = ['224.0.0.0/4', 'ff00::/8'];

@@ -1,8 +1,8 @@
 /**
- * One CEL expression, compiled: its types checked, the fields it names looked up in the schema, and its
- * cost bounded. Regular expressions are RE2's, so that matching takes time linear in the text.
+ * Compiles a CEL expression: checks its types, resolves its fields against the schema and bounds its cost.
+ * Regular expressions use RE2, so matching takes linear time.
  *
- * Invariant: evaluation does at most `costOf` steps, whatever the values are.
+ * Invariant: evaluation takes at most `costOf` steps for any input.
  */
 import { Environment, Optional } from '@marcbachmann/cel-js';
 import { authorizerLibrary } from './cel-authorizer.ts';
@@ -11,24 +11,24 @@ import { celName } from './cel-values.ts';
 import type { CustomSchema } from './custom-schema.ts';
 
 export interface CelProgram {
-  /** Variables it speaks of. */
+  /** The variables that the expression references. */
   readonly names: ReadonlySet<string>;
-  /** Steps it may take on values that are so large. */
+  /** Returns the maximum number of evaluation steps for inputs of the given size. */
   costOf(size: ValueSize): number;
-  /** Throws when the expression has no value, such as for a field that is not there. */
+  /** Evaluates the expression. Throws on an evaluation error, such as accessing a missing field. */
   run(variables: Readonly<Record<string, unknown>>): unknown;
 }
 
 export interface CelTerms {
-  /** What an expression may speak of, with their types. */
+  /** The variables available to the expression, with their types. */
   variables: Readonly<Record<string, 'dyn' | 'optional<dyn>' | 'Authorizer'>>;
-  /** Of those variables whose fields are known. */
+  /** The schemas of the variables whose fields are known. */
   schemas?: Readonly<Record<string, CustomSchema>>;
-  /** Absent: anything. */
+  /** The required result type. If unset, any type is accepted. */
   result?: 'bool' | 'string';
 }
 
-/** The longest list or map in a value, and its longest text. */
+/** The lengths of the longest list or map, and of the longest string, within a value. */
 export interface ValueSize {
   members: number;
   text: number;
@@ -36,7 +36,7 @@ export interface ValueSize {
 
 const maxExpressionLength = 10_000;
 
-/** Throws Error saying what is wrong with the expression. */
+/** Compiles a CEL expression. Throws an Error that describes the problem if it is invalid. */
 export function compileCel(expression: string, { variables, schemas = {}, result }: CelTerms): CelProgram {
   if (expression.length > maxExpressionLength)
     throw new Error(`may not be longer than ${maxExpressionLength} characters`);
@@ -48,7 +48,7 @@ export function compileCel(expression: string, { variables, schemas = {}, result
   const checked = program.check();
   if (!checked.valid) throw checked.error ?? new Error('does not compile');
   if (result !== undefined && checked.type !== result && checked.type !== 'dyn')
-    throw new Error(`must give a ${result}, not a ${checked.type}`);
+    throw new Error(`must evaluate to ${result}, not ${checked.type}`);
   return { names: shape.names, costOf: (size) => costOf(shape, size), run: (values) => program(values) };
 }
 
@@ -57,7 +57,10 @@ interface Place extends Node {
   end: number;
 }
 
-/** The library takes `has(x.y)` for a name x alone: `has(x[0].y)` is given one. */
+/**
+ * Parses an expression. The CEL library only accepts `has(x.y)` where x is an identifier, so `has(x[0].y)` is
+ * rewritten to bind `x[0]` to a variable first.
+ */
 function parsed(environment: Environment, expression: string): ReturnType<Environment['parse']> {
   let text = expression;
   for (let count = 0; ; count++) {
@@ -84,7 +87,7 @@ function unnamedHas(value: unknown): Place | undefined {
   return isHas && selectionIn(value)[1].op === '[]' ? (value as Place) : unnamedHas(value.args);
 }
 
-/** What `has` is asked about, and whose fields are named there. */
+/** Returns the argument of a `has` call, and the expression at the root of its field selections. */
 function selectionIn({ args }: Node): [argument: Place, owner: Place] {
   const [, [argument]] = args as [string, [Place]];
   let owner = argument;
@@ -92,12 +95,12 @@ function selectionIn({ args }: Node): [argument: Place, owner: Place] {
   return [argument, owner];
 }
 
-/** Of a type `optional<dyn>`. */
+/** Wraps a value as a CEL `optional<dyn>`. */
 export function optionalOf(value: unknown): unknown {
   return value === undefined ? Optional.none() : Optional.of(value);
 }
 
-/** CEL's own functions, optionals, and Kubernetes' libraries. */
+/** Creates an environment with the standard CEL functions, optional types and the Kubernetes libraries. */
 function base(): Environment {
   return registerLibraries(
     new Environment({
@@ -117,15 +120,18 @@ interface Node {
 
 interface Shape {
   nodes: number;
-  /** How deep loops are nested. */
+  /** The maximum nesting depth of loop macros such as `all` and `map`. */
   depth: number;
-  /** Longest list that is written out. */
+  /** The length of the longest list or map literal. */
   literal: number;
-  /** Lists and texts can be added to each other: each `+` may make one longer than any in the value. */
+  /**
+   * The number of `+` operators. Each concatenation can produce a list or string longer than any in the
+   * input.
+   */
   additions: number;
-  /** Makes lists as long as texts. */
+  /** Whether the expression calls `split`, which can produce a list as long as a string. */
   splits: boolean;
-  /** Makes texts longer than any in the value. */
+  /** Whether the expression can produce strings longer than any in the input. */
   makesText: boolean;
   names: Set<string>;
 }
@@ -184,7 +190,10 @@ function costOf(
   return nodes * longest ** depth * (1 + (text * (additions + 1)) / 1024);
 }
 
-/** The schema of what an expression names, as far as it is known. Throws Error for a field that cannot be there. */
+/**
+ * Returns the schema of the value that an expression refers to, if known. Throws if it selects a field that
+ * the schema does not define.
+ */
 function resolve(value: unknown, schemas: Schemas): CustomSchema | undefined {
   if (Array.isArray(value)) for (const item of value) resolve(item, schemas);
   if (!isNode(value)) return undefined;

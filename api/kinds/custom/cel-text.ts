@@ -1,7 +1,10 @@
 /** CEL's `string.format`: cel-go's verbs %s %d %f %e %b %o %x %X. */
 const verb = /%(%|(?:\.(\d{1,2}))?([a-zA-Z]))/g;
 
-/** Throws Error for a verb that is none, that its value does not suit, or once more than `longest` characters are made. */
+/**
+ * Formats values like CEL's `string.format`. Throws on an unknown verb, a value of the wrong type, or a
+ * result longer than `longest` characters.
+ */
 export function formatted(text: string, values: readonly unknown[], longest: number): string {
   let next = 0;
   let made = text.length;
@@ -10,7 +13,7 @@ export function formatted(text: string, values: readonly unknown[], longest: num
     if (next >= values.length) throw new Error(`index ${next} out of range`);
     const piece = written(letter, values[next++], precision === undefined ? 6 : Number(precision));
     made += piece.length;
-    if (made > longest) throw new Error('the text becomes too long');
+    if (made > longest) throw new Error(`the result would be longer than ${longest} characters`);
     return piece;
   });
 }
@@ -48,13 +51,13 @@ function shown(value: unknown): string {
 }
 
 function whole(value: unknown): bigint {
-  if (typeof value !== 'bigint') throw new Error('only whole numbers can be written so');
+  if (typeof value !== 'bigint') throw new Error('this formatting clause requires an integer');
   return value;
 }
 
 function decimal(value: unknown): number {
   if (typeof value !== 'number' && typeof value !== 'bigint')
-    throw new Error('only numbers can be written so');
+    throw new Error('this formatting clause requires a number');
   return Number(value);
 }
 

@@ -1,7 +1,7 @@
 /**
- * Objects as CEL sees them: what the schema says decides the type (`integer` is int, `number` double,
- * `date-time` timestamp), fields the schema does not know are not there, and names CEL could not write
- * are escaped as Kubernetes escapes them (`foo-bar` is `foo__dash__bar`).
+ * Converts objects to CEL values. The schema determines the type (`integer` is int, `number` is double,
+ * `date-time` is timestamp), and fields that are not in the schema are omitted. Names that are not CEL
+ * identifiers are escaped as in Kubernetes (`foo-bar` becomes `foo__dash__bar`).
  */
 import { Duration } from '@marcbachmann/cel-js/evaluator';
 import type { CustomSchema } from './custom-schema.ts';
@@ -18,7 +18,7 @@ const escapes: readonly [string, string][] = [
   ['/', '__slash__'],
 ];
 
-/** The name of a property in a rule; undefined for one that rules cannot speak of. */
+/** Returns the escaped name of a property in CEL rules, or undefined if rules cannot access it. */
 export function celName(property: string): string | undefined {
   if (reserved.has(property)) return `__${property}__`;
   let name = property;
@@ -28,7 +28,7 @@ export function celName(property: string): string | undefined {
 
 type CelObject = Record<string, unknown>;
 
-/** Expects the value to satisfy the schema. */
+/** Converts a JSON value to a CEL value. The value must already conform to the schema. */
 export function celValue(schema: CustomSchema, value: unknown): unknown {
   if (value === null || value === undefined) return null;
   if (Array.isArray(value)) return value.map((item) => celValue(schema.items ?? {}, item));

@@ -1,31 +1,33 @@
 /**
- * Where a server is that the API server itself calls: for webhooks of admission and of conversion. Whoever can write
- * one decides where the API server connects to.
+ * The `clientConfig` of admission and conversion webhooks. A user who can write one controls where the API
+ * server connects.
  */
 import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { caBundleCauses } from '../causes.ts';
 import { closedObject, optional, text, withDefault } from '../shapes.ts';
 
-/** Of the service in front of the server. */
+/** The default port of a webhook's Service. */
 export const servicePort = 443;
 
 export const clientConfigShape = closedObject(
   {
-    url: optional(text('https://host[:port][/path], as the API server reaches it.')),
+    url: optional(text('The URL that the API server calls, in the form https://host[:port][/path].')),
     service: optional(
       closedObject({
-        namespace: withDefault(text('Its namespace.'), ''),
-        name: withDefault(text('Its name.'), ''),
-        path: optional(text('Path of the requests.')),
+        namespace: withDefault(text('The namespace of the Service.'), ''),
+        name: withDefault(text('The name of the Service.'), ''),
+        path: optional(text('The URL path that requests are sent to.')),
         port: withDefault(Type.Integer({ description: 'Port of the service.' }), servicePort),
       }),
     ),
     caBundle: optional(
-      text('Certificates, PEM in base64, that its own must lead to; else the system knows.'),
+      text(
+        'Base64-encoded PEM CA certificates used to verify the webhook. Defaults to the system trust roots.',
+      ),
     ),
   },
-  { description: 'Where it is: one of url and service.' },
+  { description: 'How to reach the webhook. Specify exactly one of url and service.' },
 );
 
 export type ClientConfig = Static<typeof clientConfigShape>;

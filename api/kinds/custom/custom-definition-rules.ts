@@ -1,4 +1,4 @@
-/** What a CustomResourceDefinition must satisfy to be stored: names, versions, schemas, paths. Pure. */
+/** Validates the names, versions, schemas and JSON paths of a CustomResourceDefinition. Pure functions. */
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
@@ -20,14 +20,15 @@ export function definitionCauses(
     ...versionsCauses(definition),
     ...(old ? changeCauses(definition, old) : []),
   ];
-  // What is never served may say what it likes, in words of versions to come.
+  // CRDs for built-in kinds are never served, so skip their schemas, which may use features of newer
+  // Kubernetes versions.
   if (causes.length > 0 || isBuiltIn(definition)) return causes;
   return definition.spec.versions.flatMap((version, index) =>
     versionCauses(version, `spec.versions[${index}]`),
   );
 }
 
-const kindRule = 'must be letters, digits and -, beginning with a letter';
+const kindRule = 'must contain only letters, digits and "-", and start with a letter';
 const kindShape = /^[A-Za-z](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?$/;
 
 function nameCauses({ metadata, spec: { names, group } }: CustomResourceDefinition): Cause[] {
@@ -49,14 +50,14 @@ function nameCauses({ metadata, spec: { names, group } }: CustomResourceDefiniti
     ...causeIf(
       'spec.names.listKind',
       listKind === kind
-        ? 'must not be the kind itself'
+        ? 'must differ from spec.names.kind'
         : listKind !== undefined && !kindShape.test(listKind) && kindRule,
     ),
     ...words.flatMap(([field, name]) => causeIf(`spec.names.${field}`, dnsLabelError(name))),
   ];
 }
 
-/** Kubernetes keeps its own groups for APIs it has approved, and so do we. */
+/** As in Kubernetes, the k8s.io and kubernetes.io groups are reserved for approved APIs. */
 const protectedGroup = /(^|\.)(k8s|kubernetes)\.io$/;
 const approval = 'api-approved.kubernetes.io';
 
@@ -91,7 +92,7 @@ function conversionCauses({
 
 type ConversionWebhook = NonNullable<CustomResourceDefinition['spec']['conversion']>['webhook'];
 
-/** Kubernetes calls the fields by older names here. */
+/** Validates a conversion webhook. Errors use the older field names, as those of Kubernetes do. */
 function webhookCauses({
   clientConfig,
   conversionReviewVersions: versions,
@@ -144,7 +145,10 @@ function changeCauses(definition: CustomResourceDefinition, old: CustomResourceD
   ];
 }
 
-/** `status.storedVersions` names the storage version, and only versions that the definition has. */
+/**
+ * Checks that `status.storedVersions` includes the storage version and lists only versions in
+ * `spec.versions`.
+ */
 export function storedVersionsCauses({ spec, status }: CustomResourceDefinition): Cause[] {
   const stored = status?.storedVersions;
   if (!stored) return [];
@@ -169,7 +173,7 @@ export function storedVersionsCauses({ spec, status }: CustomResourceDefinition)
 function versionCauses(version: CustomVersion, path: string): Cause[] {
   const root = `${path}.schema.openAPIV3Schema`;
   const broken = schemaCauses(version.schema.openAPIV3Schema, root);
-  // Rules are only looked at where the schema they speak of makes sense.
+  // Check the CEL rules only if the schema that they refer to is valid.
   const rules = broken.length > 0 ? broken : ruleCauses(withTypeMeta(version.schema.openAPIV3Schema), root);
   return [...rules, ...pathCauses(version, path)];
 }
@@ -184,7 +188,7 @@ function pathCauses(
     ...additionalPrinterColumns.flatMap(({ jsonPath }, index) =>
       causeIf(
         `${path}.additionalPrinterColumns[${index}].jsonPath`,
-        parseJsonPath(jsonPath) === undefined && 'must be a path such as .spec.replicas',
+        parseJsonPath(jsonPath) === undefined && 'must be a JSON path, such as .spec.replicas',
       ),
     ),
     ...selectableFields.flatMap(({ jsonPath }, index) =>
@@ -205,7 +209,8 @@ function pathCauses(
 
 function plainPathError(text: string, root: string): string | undefined {
   const names = parseJsonPath(text)?.plainNames;
-  if (!names || !text.startsWith('.')) return 'must be a path of names, such as .spec.replicas';
+  if (!names || !text.startsWith('.'))
+    return 'must be a JSON path of field names only, such as .spec.replicas';
   if (root !== '' && (names[0] !== root || names.length < 2)) return `should be a path under .${root}`;
   return names[0] === 'metadata' ? 'must not be under .metadata' : undefined;
 }

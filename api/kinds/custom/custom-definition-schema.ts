@@ -1,4 +1,4 @@
-/** What a CustomResourceDefinition looks like: its schema, and the types that follow from it. */
+/** The schema of CustomResourceDefinition, and the types derived from it. */
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { names } from '../names.ts';
@@ -20,43 +20,56 @@ const texts = (description: string) =>
   Type.Array(Type.String(), { description, maxItems: 100, 'x-kubernetes-list-type': 'atomic' });
 
 const namesShape = closedObject({
-  plural: text('Plural name, as in paths.'),
+  plural: text('The plural name, used in API paths.'),
   kind: text('Name of the kind, in CamelCase.'),
-  singular: optional(text('Singular name; the kind in lower case when absent.')),
+  singular: optional(text('The singular name. Defaults to the kind in lower case.')),
   shortNames: optional(texts('Short names for command lines.')),
-  categories: optional(texts('Groups of kinds it belongs to, such as all.')),
-  listKind: optional(text('Name of the kind of its lists. Default: the kind and List.')),
+  categories: optional(texts('The categories that the resource belongs to, such as all.')),
+  listKind: optional(text('The kind of a list of these objects. Defaults to <kind>List.')),
 });
 
 const columnShape = closedObject({
   name: text('Heading.'),
   type: oneOf(['string', 'integer', 'number', 'boolean', 'date'], 'Type of the values.'),
-  jsonPath: text('Where the value is, such as .spec.replicas.'),
-  description: optional(text('What it shows.')),
+  jsonPath: text('The JSON path of the column value, such as .spec.replicas.'),
+  description: optional(text('A description of the column.')),
   format: optional(text('An OpenAPI format.')),
-  priority: optional(Type.Integer({ description: '0: always shown; more: only in wide tables.' })),
+  priority: optional(
+    Type.Integer({ description: 'Columns with priority 0 are always shown; others only in wide output.' }),
+  ),
 });
 
 const subresourcesShape = closedObject({
-  status: optional(closedObject({}, { description: 'Makes status a part that is written by itself.' })),
+  status: optional(
+    closedObject(
+      {},
+      {
+        description:
+          'Enables the /status subresource, so that status is updated separately from the rest of the object.',
+      },
+    ),
+  ),
   scale: optional(
     closedObject(
       {
-        specReplicasPath: text('Where the wanted replicas are, below .spec.'),
-        statusReplicasPath: text('Where the actual replicas are, below .status.'),
-        labelSelectorPath: optional(text('Where the selector is, as text.')),
+        specReplicasPath: text('The JSON path of the desired replica count, under .spec.'),
+        statusReplicasPath: text('The JSON path of the observed replica count, under .status.'),
+        labelSelectorPath: optional(text('The JSON path of the label selector, in string form.')),
       },
-      { description: 'Makes kubectl scale work.' },
+      { description: 'Enables the /scale subresource, which kubectl scale uses.' },
     ),
   ),
 });
 
 const versionShape = closedObject({
-  name: text('Name, such as v1 or v1beta1.'),
-  served: withDefault(flag('Whether it can be used.'), false),
-  storage: withDefault(flag('Whether objects are stored in it; exactly one version is.'), false),
-  deprecated: optional(flag('Whether clients are to move on.')),
-  deprecationWarning: optional(text('What to tell them.')),
+  name: text('The version name, such as v1 or v1beta1.'),
+  served: withDefault(flag('Whether the API serves this version.'), false),
+  storage: withDefault(
+    flag('Whether objects are stored in this version. Exactly one version must set this.'),
+    false,
+  ),
+  deprecated: optional(flag('Whether this version is deprecated.')),
+  deprecationWarning: optional(text('The warning for clients that use this deprecated version.')),
   schema: closedObject(
     {
       openAPIV3Schema: Type.Unsafe<CustomSchema>({
@@ -65,14 +78,16 @@ const versionShape = closedObject({
         description: 'The structural schema of the kind.',
       }),
     },
-    { description: 'What objects look like.' },
+    { description: 'The schema used to validate objects of this version.' },
   ),
   subresources: optional(subresourcesShape),
-  additionalPrinterColumns: optional(list(columnShape, 'Columns of tables, after the name.')),
+  additionalPrinterColumns: optional(
+    list(columnShape, 'Additional columns in table output, shown after the name.'),
+  ),
   selectableFields: optional(
     list(
-      closedObject({ jsonPath: text('Where the field is, such as .spec.color.') }),
-      'Fields a field selector may name.',
+      closedObject({ jsonPath: text('The JSON path of the field, such as .spec.color.') }),
+      'The fields that can be used in field selectors.',
     ),
   ),
 });
@@ -84,32 +99,34 @@ export const definitionShape = objectShape(
       {
         group: text('API group, such as example.com.'),
         names: namesShape,
-        scope: oneOf(['Namespaced', 'Cluster'], 'Whether objects live in namespaces.'),
+        scope: oneOf(['Namespaced', 'Cluster'], 'Whether objects are namespaced or cluster-scoped.'),
         versions: list(versionShape, 'The versions, each with its schema.', { minItems: 1, maxItems: 50 }),
         conversion: withDefault(
           closedObject({
             strategy: oneOf(
               ['None', 'Webhook'],
-              'None: versions differ in apiVersion alone. Webhook: a server converts between them.',
+              'How to convert between versions. None changes only apiVersion; Webhook calls a conversion webhook.',
             ),
             webhook: optional(
               closedObject(
                 {
                   clientConfig: optional(clientConfigShape),
                   conversionReviewVersions: withDefault(
-                    texts('Versions of ConversionReview that it reads: v1 or v1beta1.'),
+                    texts('The ConversionReview versions that the webhook accepts: v1 or v1beta1.'),
                     [],
                   ),
                 },
-                { description: 'The server.' },
+                { description: 'The conversion webhook.' },
               ),
             ),
           }),
           { strategy: 'None' },
         ),
-        preserveUnknownFields: optional(flag('Must be false.')),
+        preserveUnknownFields: optional(
+          flag('Must be false. Use x-kubernetes-preserve-unknown-fields in the schema instead.'),
+        ),
       },
-      { description: 'The kind.' },
+      { description: 'The names, scope and versions of the custom resource.' },
     ),
     status: optional(
       closedObject(
@@ -118,11 +135,11 @@ export const definitionShape = objectShape(
           conditions: optional(conditionsShape),
           storedVersions: optional(texts('Versions that objects have been stored in.')),
         },
-        { description: 'What became of it. Written by the API server.' },
+        { description: 'The observed state of the definition. Set by the API server.' },
       ),
     ),
   },
-  'A kind of objects, defined by a user.',
+  'A CustomResourceDefinition adds a user-defined resource type to the API.',
 );
 
 export type CustomResourceDefinition = Static<typeof definitionShape>;

@@ -1,6 +1,6 @@
 /**
- * A version of a CustomResourceDefinition as a kind like any other: names, schema, columns, subresources
- * and rules. What the server does with built-in kinds it does with these, through the same registry.
+ * Turns a version of a CustomResourceDefinition into a kind, with names, schema, columns, subresources and
+ * validation. The API server handles it through the same registry as built-in kinds.
  */
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -20,7 +20,7 @@ import { type JsonPath, parseJsonPath } from './json-path.ts';
 import { servedSchema } from './served-schema.ts';
 import { mapKey, ruleChecker } from './validation-rules.ts';
 
-/** The kinds a definition stands for: one per served version, in the order clients should prefer them. */
+/** Returns one kind for each served version of a CRD, most preferred version first. */
 export function customKinds(definition: CustomResourceDefinition): AnyKind[] {
   const { versions } = definition.spec;
   const storageVersion = versions.find(({ storage }) => storage)?.name ?? '';
@@ -30,7 +30,7 @@ export function customKinds(definition: CustomResourceDefinition): AnyKind[] {
     .map((version) => customKind(definition, version, storageVersion));
 }
 
-/** The kind as objects are stored, served or not. */
+/** Returns the kind for a CRD's storage version, even if that version is not served. */
 export function storedKind(definition: CustomResourceDefinition): AnyKind {
   const version = definition.spec.versions.find(({ storage }) => storage)!;
   return customKind(definition, version, version.name);
@@ -61,7 +61,9 @@ function customKind(
   };
 }
 
-/** As accepted; who conflicts keeps the names it had. */
+/**
+ * Returns the CRD's accepted names. A CRD whose new names conflict with another's keeps its previous ones.
+ */
 function namesOf({ spec, status }: CustomResourceDefinition, version: string): KindNames {
   const { plural, kind, listKind } = spec.names;
   const {
@@ -83,7 +85,7 @@ function namesOf({ spec, status }: CustomResourceDefinition, version: string): K
   };
 }
 
-/** v2 before v1 before v1beta2 before v1beta1 before v1alpha1, and other names after them, by the alphabet. */
+/** Orders versions by priority: v2, v1, v1beta2, v1beta1, v1alpha1, then other names alphabetically. */
 function compareVersions(left: string, right: string): number {
   const [a, b] = [versionRank(left), versionRank(right)];
   const difference = a.map((value, index) => (b[index] ?? 0) - value).find((value) => value !== 0);
@@ -189,7 +191,7 @@ function refuseWhileTerminating({ metadata }: CustomResourceDefinition): void {
   );
 }
 
-/** Items that lists of type `set` and `map` hold twice. */
+/** Reports duplicate items in lists of type `set` and `map`. */
 function duplicateCauses(schema: CustomSchema, value: unknown, path: string): Cause[] {
   if (Array.isArray(value)) {
     const own = duplicateItems(schema, value, path);

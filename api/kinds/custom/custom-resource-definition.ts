@@ -1,7 +1,7 @@
 /**
- * CustomResourceDefinition (apiextensions.k8s.io/v1): how users bring kinds of their own. Its schemas are
- * checked when it is written (custom-schema.ts, validation-rules.ts), so that a definition that is stored
- * can be served; custom-kind.ts makes kinds of it.
+ * CustomResourceDefinition (apiextensions.k8s.io/v1): user-defined resource types. Schemas are validated on
+ * write (custom-schema.ts, validation-rules.ts), so every stored definition can be served. custom-kind.ts
+ * turns a definition into kinds.
  */
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { defineKind, nameColumn } from '../define-kind.ts';
@@ -14,7 +14,7 @@ export type { CustomNames, CustomResourceDefinition, CustomVersion } from './cus
 
 export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>({
   ...names.CustomResourceDefinition,
-  description: 'A kind of objects, defined by a user.',
+  description: 'A CustomResourceDefinition adds a user-defined resource type to the API.',
   schema: definitionShape,
   statusSubresource: true,
   columns: [
@@ -40,7 +40,10 @@ export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>
   },
 });
 
-/** In the same write as the change, so that no object is stored in a version that `status.storedVersions` lacks. */
+/**
+ * Adds the storage version to `status.storedVersions` in the same write that changes it, so that no object is
+ * stored in an unlisted version.
+ */
 function recordStorageVersion(definition: CustomResourceDefinition): void {
   const { spec, status } = definition;
   const storage = spec.versions.filter((version) => version.storage).map(({ name }) => name);
@@ -48,7 +51,7 @@ function recordStorageVersion(definition: CustomResourceDefinition): void {
     definition.status = { ...status, storedVersions: [...new Set([...status.storedVersions, ...storage])] };
 }
 
-/** Typed clients write null, '' and 0 for keywords that they do not use. */
+/** Removes the null, '' and 0 values that typed clients send for unused schema keywords. */
 function dropEmptyKeywords(schema: CustomSchema): void {
   for (const [keyword, value] of Object.entries(schema)) {
     const isUnused =

@@ -1,7 +1,7 @@
 /**
- * The schema language of custom kinds: OpenAPI v3 as `apiextensions.k8s.io/v1` takes it, with the rules
- * that make it structural. Structural: every field that values are kept, pruned or defaulted by stands in
- * the outer structure; `allOf`, `anyOf`, `oneOf` and `not` only add conditions about fields that stand there.
+ * Validates CRD schemas: OpenAPI v3 as `apiextensions.k8s.io/v1` accepts it, with the rules for structural
+ * schemas. In a structural schema, everything that controls pruning and defaulting is declared outside
+ * `allOf`, `anyOf`, `oneOf` and `not`, which may only add constraints on declared fields.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -45,7 +45,10 @@ export interface ValidationRule {
 
 const types = ['object', 'array', 'string', 'integer', 'number', 'boolean'];
 const combinators = ['allOf', 'anyOf', 'oneOf'] as const;
-/** What a condition may say: nothing about which fields exist, what they default to, or what they mean. */
+/**
+ * The keywords allowed inside `allOf`, `anyOf`, `oneOf` and `not`. They constrain values but cannot declare,
+ * default or describe fields.
+ */
 const conditionKeywords = new Set([
   'format',
   'enum',
@@ -85,20 +88,20 @@ const structureKeywords = new Set([
   ...['list-type', 'list-map-keys', 'map-type'].map((x) => `x-kubernetes-${x}`),
 ]);
 type Test = readonly [expected: string, holds: (value: unknown) => boolean];
-const text: Test = ['text', (value) => typeof value === 'string'];
+const text: Test = ['a string', (value) => typeof value === 'string'];
 const flag: Test = ['true or false', (value) => typeof value === 'boolean'];
 const number: Test = ['a number', (value) => typeof value === 'number'];
-const size: Test = [
-  'a whole number of 0 or more',
-  (value) => Number.isSafeInteger(value) && Number(value) >= 0,
-];
+const size: Test = ['a non-negative integer', (value) => Number.isSafeInteger(value) && Number(value) >= 0];
 const listOf = (what: string, [, holds]: Test): Test => [
   `a list${what}`,
   (value) => Array.isArray(value) && value.every(holds),
 ];
 const anything: Test = ['anything', () => true];
-const texts = listOf(' of text', text);
-/** What a keyword's value must be; schemas, which are looked at one by one, and free values are not here. */
+const texts = listOf(' of strings', text);
+/**
+ * The required type of each keyword's value. Omits nested schemas, which are validated recursively, and
+ * keywords that accept any value.
+ */
 const keywordValues: ReadonlyMap<string, Test> = new Map(
   Object.entries({
     ...each(['type', 'title', 'description', 'format', 'pattern'], text),
@@ -110,7 +113,7 @@ const keywordValues: ReadonlyMap<string, Test> = new Map(
     ),
     ...each(['minimum', 'maximum'], number),
     multipleOf: [
-      'a number above 0',
+      'a number greater than 0',
       (value: unknown) => typeof value === 'number' && value > 0,
     ] satisfies Test,
     ...each(['minLength', 'maxLength', 'minItems', 'maxItems', 'minProperties', 'maxProperties'], size),
@@ -127,7 +130,7 @@ function each(keywords: readonly string[], test: Test): Record<string, Test> {
 const maxDepth = 64;
 const maxCauses = 50;
 
-/** What keeps a root schema from being served; `path` is where it stands in the definition. */
+/** Validates a root schema. `path` is its field path in the CRD. */
 export function schemaCauses(schema: unknown, path: string): Cause[] {
   const causes: Cause[] = [];
   const report: Report = (field, message, reason = 'FieldValueInvalid') => {
@@ -188,7 +191,7 @@ function checkStructure(schema: CustomSchema, place: Place): void {
   }
 }
 
-/** False when the node is not worth a further look. */
+/** Validates the keywords of one schema node. Returns false if the node is too malformed to check further. */
 function checkKeywords(schema: unknown, known: ReadonlySet<string>, { path, depth, report }: Place): boolean {
   if (!isJsonObject(schema)) report(path, 'must be an object');
   else if (depth > maxDepth) report(path, `may not be nested deeper than ${maxDepth}`);
@@ -208,7 +211,7 @@ function checkKeywords(schema: unknown, known: ReadonlySet<string>, { path, dept
 
 function unknownKeyword(keyword: string, known: ReadonlySet<string>): string {
   if (structureKeywords.has(keyword))
-    return 'must be left out of allOf, anyOf, oneOf and not to be structural';
+    return 'must not be used inside allOf, anyOf, oneOf or not in a structural schema';
   const meant = didYouMean(keyword, known);
   return `unknown or unsupported keyword${meant === undefined ? '' : ` (did you mean ${JSON.stringify(meant)}?)`}`;
 }
@@ -246,7 +249,7 @@ function patternError(pattern: string): string | undefined {
     new RE2JS(pattern);
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : 'is no regular expression';
+    return error instanceof Error ? error.message : 'must be a valid regular expression';
   }
 }
 
@@ -258,7 +261,10 @@ function checkExtensions(schema: CustomSchema, place: Place): void {
   checkListType(schema, place);
   const mapType = schema['x-kubernetes-map-type'];
   if (mapType !== undefined && (schema.type !== 'object' || !['granular', 'atomic'].includes(mapType)))
-    report(`${path}.x-kubernetes-map-type`, 'must be granular or atomic, on an object');
+    report(
+      `${path}.x-kubernetes-map-type`,
+      'must be granular or atomic, and is only allowed if type is object',
+    );
 }
 
 function checkEmbeddedResource(schema: CustomSchema, { path, report }: Place): void {
@@ -278,11 +284,14 @@ function checkListType(schema: CustomSchema, place: Place): void {
   const listType = schema['x-kubernetes-list-type'];
   const keys = schema['x-kubernetes-list-map-keys'];
   if (listType !== undefined && (schema.type !== 'array' || !['atomic', 'set', 'map'].includes(listType)))
-    report(`${path}.x-kubernetes-list-type`, 'must be atomic, set or map, on an array');
+    report(
+      `${path}.x-kubernetes-list-type`,
+      'must be atomic, set or map, and is only allowed if type is array',
+    );
   if ((listType === 'map') !== (Array.isArray(keys) && keys.length > 0))
     report(
       `${path}.x-kubernetes-list-map-keys`,
-      'is required with, and only with, x-kubernetes-list-type map',
+      'must be set if, and only if, x-kubernetes-list-type is map',
       'FieldValueRequired',
     );
   if (listType === 'map' && Array.isArray(keys)) for (const key of keys) checkMapKey(key, schema, place);
@@ -291,7 +300,10 @@ function checkListType(schema: CustomSchema, place: Place): void {
 function checkMapKey(key: string, { items }: CustomSchema, { path, report }: Place): void {
   const member = items?.properties?.[key];
   if (!member)
-    report(`${path}.x-kubernetes-list-map-keys`, `${JSON.stringify(key)} is no property of the items`);
+    report(
+      `${path}.x-kubernetes-list-map-keys`,
+      `${JSON.stringify(key)} is not a property of the list items`,
+    );
   else if (!items?.required?.includes(key) && member.default === undefined)
     report(
       `${path}.items.properties[${key}].default`,
@@ -328,7 +340,10 @@ function conditionsOf(schema: CustomSchema, path: string): [CustomSchema, string
   return schema.not === undefined ? lists : [...lists, [schema.not, `${path}.not`]];
 }
 
-/** The one place where a condition may name types: `anyOf: [{type: integer}, {type: string}]`. */
+/**
+ * Detects `anyOf: [{type: integer}, {type: string}]`, the only case in which a combinator branch may specify
+ * a type.
+ */
 function isIntOrStringPair({ anyOf = [], allOf = [] }: CustomSchema, condition: CustomSchema): boolean {
   const pair = (branches: CustomSchema[]): boolean =>
     branches.length === 2 && branches[0]?.type === 'integer' && branches[1]?.type === 'string';
@@ -337,7 +352,10 @@ function isIntOrStringPair({ anyOf = [], allOf = [] }: CustomSchema, condition: 
   );
 }
 
-/** `structure`: the node of the outer schema that the condition is about. */
+/**
+ * Validates a branch of `allOf`, `anyOf`, `oneOf` or `not`. `structure` is the structural schema node that
+ * the branch constrains.
+ */
 function checkCondition(condition: CustomSchema, structure: CustomSchema, place: Place): void {
   const { path, depth, report } = place;
   if (!checkKeywords(condition, conditionKeywords, place)) return;
@@ -369,7 +387,10 @@ function structureOfOthers({ additionalProperties, ...structure }: CustomSchema)
   return structure['x-kubernetes-preserve-unknown-fields'] === true ? {} : undefined;
 }
 
-/** The root as rules see it: with the fields every object has, of which only names can be spoken of. */
+/**
+ * Returns the root schema as CEL rules see it: with apiVersion, kind, metadata.name and
+ * metadata.generateName.
+ */
 export function withTypeMeta(root: CustomSchema): CustomSchema {
   const metadata = root.properties?.['metadata'];
   return {

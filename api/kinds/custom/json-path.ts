@@ -1,7 +1,8 @@
 /**
- * The JSONPath of custom kinds: where printer columns, the scale subresource and selectable fields find
- * their values. `.spec.replicas`, `.metadata.labels['a.b/c']`, `.spec.hosts[0]`, `.spec.rules[*].name`,
- * `.status.conditions[?(@.type=="Ready")].status`, `.status.conditions[-1:].type`; nothing that computes.
+ * The JSONPath subset that CRDs use for printer columns, the scale subresource and selectable fields:
+ * `.spec.replicas`, `.metadata.labels['a.b/c']`, `.spec.hosts[0]`, `.spec.rules[*].name`,
+ * `.status.conditions[?(@.type=="Ready")].status`, `.status.conditions[-1:].type`. Computed expressions are
+ * not supported.
  */
 type Step =
   | { type: 'field'; name: string }
@@ -11,9 +12,9 @@ type Step =
   | { type: 'filter'; path: readonly string[]; equal: boolean; value: string };
 
 export interface JsonPath {
-  /** All values there; none where the path leads nowhere. */
+  /** Returns all values that the path matches in the object. */
   valuesIn(object: unknown): unknown[];
-  /** The names of a path of nothing but fields; undefined for any other. */
+  /** The field names, if the path consists only of fields; otherwise undefined. */
   readonly plainNames: readonly string[] | undefined;
 }
 
@@ -44,7 +45,7 @@ const steps: readonly [RegExp, (match: RegExpExecArray) => Step][] = [
   ],
 ];
 
-/** Undefined when the text is no such path. Braces around it are allowed, as kubectl writes it. */
+/** Parses a JSON path, optionally in braces as kubectl writes it. Returns undefined if it is invalid. */
 export function parseJsonPath(text: string): JsonPath | undefined {
   const path = /^\{(.*)\}$/s.exec(text)?.[1] ?? text;
   const parsed: Step[] = [];

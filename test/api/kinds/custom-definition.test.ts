@@ -102,7 +102,7 @@ describe('a structural schema', () => {
     ],
     [
       { type: 'object', not: { type: 'string' } },
-      '….not.type: must be left out of allOf, anyOf, oneOf and not to be structural',
+      '….not.type: must not be used inside allOf, anyOf, oneOf or not in a structural schema',
     ],
     [{ type: 'string', pattern: '(' }, '….pattern: error parsing regexp: missing closing ): `(`'],
     [
@@ -115,7 +115,7 @@ describe('a structural schema', () => {
     ],
     [
       { type: 'array', items: { type: 'object' }, 'x-kubernetes-list-type': 'map' },
-      '….x-kubernetes-list-map-keys: is required with, and only with, x-kubernetes-list-type map',
+      '….x-kubernetes-list-map-keys: must be set if, and only if, x-kubernetes-list-type is map',
     ],
   ];
   const malformed: [schema: object, problem: string][] = [
@@ -155,12 +155,12 @@ describe('a rule', () => {
     [{ rule: 'self.a >' }, `${at}.rule: compilation failed: Unexpected token: EOF`],
     [{ rule: 'self.nope > 1' }, `${at}.rule: compilation failed: undefined field 'nope'`],
     [{ rule: "size(self.a) + 'x'" }, `${at}.rule: compilation failed: no such overload: int + string`],
-    [{ rule: 'self.a + 1' }, `${at}.rule: compilation failed: must give a bool, not a int`],
+    [{ rule: 'self.a + 1' }, `${at}.rule: compilation failed: must evaluate to bool, not int`],
     [{ rule: 'other == 1' }, `${at}.rule: compilation failed: Unknown variable: other`],
     [{ rule: '' }, `${at}.rule: must be a CEL expression`],
     [
       { rule: 'true', messageExpression: 'self.a + 1' },
-      `${at}.messageExpression: compilation failed: must give a string, not a int`,
+      `${at}.messageExpression: compilation failed: must evaluate to string, not int`,
     ],
     [
       { rule: 'true', reason: 'Whatever' },
@@ -210,11 +210,11 @@ describe('a definition', () => {
         void (d.spec.conversion = { strategy: 'Webhook', webhook: { conversionReviewVersions: ['v1'] } }),
     ],
     [
-      'spec.names.listKind: must not be the kind itself',
+      'spec.names.listKind: must differ from spec.names.kind',
       (d) => void (d.spec.names.listKind = d.spec.names.kind),
     ],
     [
-      'spec.versions[0].additionalPrinterColumns[0].jsonPath: must be a path such as .spec.replicas',
+      'spec.versions[0].additionalPrinterColumns[0].jsonPath: must be a JSON path, such as .spec.replicas',
       (d) =>
         void (d.spec.versions[0]!.additionalPrinterColumns = [
           { name: 'X', type: 'string', jsonPath: 'spec..x' },
