@@ -1,4 +1,7 @@
-/** The commands of a machine, as functions of their flags: what they need of this one is found out here. */
+/**
+ * Entry points of `gantry server`, `gantry join` and `gantry leave`. Each builds a MachineContext from its
+ * flags and the host environment.
+ */
 
 import { join as joinPaths, resolve } from 'node:path';
 import { type Caller, homesOf } from '../caller.ts';

@@ -1,4 +1,7 @@
-/** A connection to etcd for the commands and the supervisor of a server, with the certificate of its member. */
+/**
+ * Connects the server commands and the supervisor to etcd, authenticating with the local member's
+ * certificate.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
@@ -10,17 +13,20 @@ export interface OnMachine {
   clock: Clock;
 }
 
-/** `endpoints`: `host:port`, in the order to try them. */
+/**
+ * Opens an etcd connection, calls `use`, and closes the connection. `endpoints` are `host:port` pairs, tried
+ * in order.
+ */
 export async function withEtcd<T>(
   { home, clock }: OnMachine,
   endpoints: readonly string[],
   use: (etcd: EtcdEndpoints) => Promise<T>,
 ): Promise<T> {
-  // The supervisor of a machine without a member never loads gRPC.
+  // Import lazily, so that the supervisor of a machine without an etcd member never loads gRPC.
   const { EtcdEndpoints } = await import('../../api/store/etcd-endpoints.ts');
   const read = (file: string): Promise<Buffer> => readFile(join(home.storePki, file));
   const [ca, cert, key] = await Promise.all([read('ca.crt'), read('member.crt'), read('member.key')]);
-  // gRPC names addresses as it names hosts, of which Node would tell the user.
+  // gRPC passes IP addresses as TLS server names, which would make Node.js print a deprecation warning.
   process.noDeprecation = true;
   const etcd = new EtcdEndpoints({ endpoints, tls: { ca, cert, key }, clock });
   return use(etcd).finally(() => etcd.close());

@@ -1,4 +1,7 @@
-/** A machine's processes for as long as a command runs: where there is no systemd, or in somebody's terminal. */
+/**
+ * Implements `--foreground`, which runs a machine's components only while the command runs. Useful without
+ * systemd, or in a terminal.
+ */
 
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
@@ -21,8 +24,8 @@ export interface ForegroundSetting {
 }
 
 /**
- * Runs `body`, which calls `start` once machine.json is written; then waits for the signal. What was started ends with it,
- * and when the body fails.
+ * Runs `body`, which calls `start` after writing machine.json, and then waits for the abort signal. Stops the
+ * started components when the signal fires or `body` fails.
  */
 export async function inForeground(
   home: MachineHome,
@@ -35,7 +38,7 @@ export async function inForeground(
     if (supervisor && isAlive(supervisor))
       throw new ApiError(
         'Conflict',
-        `the processes of this machine run already, watched by process ${supervisor.pid}: end that first, or leave out --foreground`,
+        `this machine's components are already running under supervisor process ${supervisor.pid}; stop that process first, or omit --foreground`,
       );
     const logFile = openSync(join(home.logs, 'supervisor.log'), 'a');
     machine = superviseMachine(home, {

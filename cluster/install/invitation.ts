@@ -1,4 +1,7 @@
-/** Whether the cluster knows this machine, and if not, the way in that a join token opens. */
+/**
+ * Checks whether this machine is already a member of the cluster. If not, uses the join token to get a
+ * verified connection to the API server.
+ */
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -33,7 +36,10 @@ export interface Asked {
   clock: Clock;
 }
 
-/** Undefined when the machine needs none: the cluster knows it. Throws ApiError, which says what is missing. */
+/**
+ * Returns the connection settings for joining, or undefined if the cluster still accepts this node's
+ * certificate. Throws an ApiError that explains what is missing.
+ */
 export async function invitationOf(
   home: MachineHome,
   { known, server, token, clock }: Asked,
@@ -41,12 +47,12 @@ export async function invitationOf(
   if (known?.server && !known.server.member?.isRemoved)
     throw new ApiError(
       'Conflict',
-      `this machine is a server of cluster ${known.cluster}: 'gantry server' starts it`,
+      `this machine is already a server of cluster ${known.cluster}; run 'gantry server' to start it`,
     );
   if (known && token && !(await isForOwnCluster(home, token, server)))
     throw new ApiError(
       'Conflict',
-      `this machine is node ${known.name} of cluster ${known.cluster}, and the token is for another one: 'gantry leave' first`,
+      `this machine is node ${known.name} of cluster ${known.cluster}, but the token is for a different cluster; run 'gantry leave' first`,
     );
   if (known?.server && (server === undefined || token === undefined)) throw removedError(known);
   if (known && !known.server && (await isKnownToCluster(home, server, clock))) return undefined;
@@ -54,14 +60,17 @@ export async function invitationOf(
     throw new ApiError(
       'BadRequest',
       known
-        ? `the cluster does not take the certificate of node ${known.name} any more: join again with a new token`
-        : "say which cluster: gantry join ADDRESS --token TOKEN, as 'gantry token create' prints it on a server",
+        ? `the cluster no longer accepts the certificate of node ${known.name}; join again with a new token`
+        : "a server address and a join token are required: gantry join ADDRESS --token TOKEN. Run 'gantry token create' on a server to get this command",
     );
   const config = await firstContact(server, token).catch((error: unknown) => refuseSilence(error, clock));
   return { config, cluster: await clusterNameAt(config) };
 }
 
-/** A node that missed a rotation of the CA knows only the previous one, which has cross-signed the CA that the token pins. */
+/**
+ * Returns whether the join token belongs to this machine's cluster. A node that missed a CA rotation trusts
+ * only the previous CA, so this also checks the server's current CA, which the previous CA cross-signed.
+ */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
   if (vouchedFor(token, ca)) return true;
@@ -70,17 +79,23 @@ async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: str
   return vouchedFor(token, current) !== undefined;
 }
 
-/** Says what to look at: the clocks, or the server. */
+/**
+ * Rethrows a connection error with a hint: check the clocks for a certificate validity error, otherwise check
+ * the server.
+ */
 function refuseSilence(error: unknown, clock: Clock): never {
   if (!hasReason(error, 'ServiceUnavailable')) throw error;
   const { code } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
   const advice = ['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(code ?? '')
-    ? `is a clock wrong? This machine's says ${timestamp(clock.now())}`
-    : "does 'gantry server' run there, and may others reach its port?";
+    ? `check the clocks of both machines; this machine's time is ${timestamp(clock.now())}`
+    : "check that 'gantry server' is running there and that its port is reachable";
   throw new ApiError('Timeout', `${messageOf(error)}: ${advice}`, {}, error);
 }
 
-/** Strangers may read it, and whoever comes with a token is none. */
+/**
+ * Reads the cluster name from the cluster-info ConfigMap. The request omits the join token, because anonymous
+ * clients may read the ConfigMap but the token's user may not.
+ */
 async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promise<string> {
   const client = connect(config);
   try {
@@ -91,7 +106,10 @@ async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promi
   }
 }
 
-/** Whether the certificate that it has is still good. Throws what the client throws when nobody can tell. */
+/**
+ * Returns whether the cluster still accepts this node's client certificate. Rethrows other client errors,
+ * such as a connection failure.
+ */
 async function isKnownToCluster(
   home: MachineHome,
   server: string | undefined,
@@ -102,7 +120,7 @@ async function isKnownToCluster(
   const { untilMs } = validityOf(readCertificate(await readFile(file)));
   if (untilMs <= clock.now()) return false;
   const config = await loadClusterConfig([kubeconfigIn(home, 'node')]);
-  // The address that the user gives is the one to verify: it goes into the kubeconfig.
+  // If the user gave an address, test only that address, because it will be written to the kubeconfig.
   const { servers: _known, serversFile: _file, ...identity } = config;
   const client = connect(server === undefined ? config : { ...identity, server: serverUrlOf(server) });
   try {

@@ -1,7 +1,8 @@
 /**
- * `gantry join --server`: makes this machine a further server of a cluster that is there. The token gets it an authority
- * under the cluster's; with that it signs for itself, and joins the store as an administrator. From then on it is like the first,
- * and `gantry server` starts it. A server whose etcd member was removed joins again in the same way.
+ * Implements `gantry join --server`, which adds this machine as another server of an existing cluster. The
+ * machine uses the join token to obtain an intermediate CA, signs its own certificates with it, and joins
+ * etcd as an administrator. Afterwards it is equivalent to the first server, and `gantry server` starts it. A
+ * server whose etcd member was removed rejoins the same way.
  */
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -62,7 +63,7 @@ export async function joinAsServer(
   });
   const store = await steps.run('store', async (note) => {
     const others = await joinStore(planned, invitation.config, context);
-    note(`beside ${others.map(({ name }) => name).join(', ')}`);
+    note(`joined ${others.map(({ name }) => name).join(', ')}`);
     return others;
   });
   const code = await startServer({ ...flags, name: planned.cluster }, context);
@@ -88,7 +89,10 @@ async function plan(
   return machine;
 }
 
-/** What the token is for. */
+/**
+ * Uses the join token to request this server's intermediate CA, and saves it together with the cluster's root
+ * certificate.
+ */
 async function fetchAuthority(
   home: MachineHome,
   { name }: MachineRecord,
@@ -104,7 +108,10 @@ async function fetchAuthority(
   }
 }
 
-/** Writes down last what this machine is: until then, a join that was cut off begins anew. Gives the members that were there. */
+/**
+ * Adds this server to etcd and returns the existing members. machine.json is written last, so an interrupted
+ * join starts over.
+ */
 async function joinStore(
   machine: MachineRecord,
   { server }: ClusterConfig,
@@ -112,10 +119,10 @@ async function joinStore(
 ): Promise<StoreMember[]> {
   const { member, ...base } = machine.server!;
   const joined = { ...base, hasJoined: true };
-  // `gantry remove` has revoked it.
+  // Delete the node's client certificate, because `gantry remove` revoked it.
   if (member?.isRemoved) await rm(join(home.pki, 'node-client.crt'), { force: true });
   await ensureOwnCertificates(home, { ...machine, server: joined });
-  // Its own server does not run yet.
+  // Connect to the server being joined, because the local API server is not running yet.
   const client = connect({
     ...(await loadClusterConfig([kubeconfigIn(home, 'admin')])),
     server,
@@ -129,7 +136,7 @@ async function joinStore(
     if (others.length === 0)
       throw new ApiError(
         'Conflict',
-        `${machine.name} is the only server of the cluster: give this one another name`,
+        `the cluster's only server is also named ${machine.name}; choose another name with --node-name`,
       );
     await replaceFile(join(home.storePki, 'ca.crt'), authority, 0o644);
     await writeIdentity(
@@ -138,10 +145,10 @@ async function joinStore(
       await requestCertificate(client, serverAuthority(machine.name, 'store')),
     );
     await ensureOwnCertificates(home, { ...machine, server: { ...joined, member: {} } });
-    // It may hold writes that the cluster never got.
+    // Keep a removed member's data, because it may contain writes that were never replicated.
     if (member?.isRemoved && existsSync(home.store))
       await rename(home.store, besideStore({ home, clock }, 'removed'));
-    // What an earlier try has left is no data: its member was never heard.
+    // Data from an earlier failed join is safe to delete, because that member never became active.
     await rm(home.store, { recursive: true, force: true });
     const joining = await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) =>
       addMember(etcd, machine, clock),
@@ -154,7 +161,7 @@ async function joinStore(
   }
 }
 
-/** Once it has all data. */
+/** Waits for the local etcd member to start and catch up, then promotes the learners that should vote. */
 async function voteWithOthers(
   { name }: MachineRecord,
   others: readonly StoreMember[],
@@ -168,7 +175,7 @@ async function voteWithOthers(
       if (clock.monotonicMs() > untilMs)
         throw new ApiError(
           'Timeout',
-          `the member of the store on this machine does not start: see ${home.logs}`,
+          `the etcd member on this machine did not start; see the logs in ${home.logs}`,
         );
       await sleep(clock, pollMs);
     }

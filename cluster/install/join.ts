@@ -1,7 +1,7 @@
 /**
- * `gantry join`: makes this machine a node of a cluster that is there. The token opens the door once; from then on the
- * machine has a certificate of its own, whose key never leaves it. Run again, it goes on where it was cut off, and needs no
- * token for what it has.
+ * Implements `gantry join`, which adds this machine as a node of an existing cluster. The join token is used
+ * once, to obtain a client certificate whose private key never leaves the machine. Running the command again
+ * resumes an interrupted join, and needs no token once the certificate exists.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -38,7 +38,10 @@ import { bringBackNode } from './returned-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 import { startServer } from './server.ts';
 
-/** `server`: where the API server is; it may be left out where the machine has joined. */
+/**
+ * Joins the cluster. `server` is the API server's address, which is optional if the machine has already
+ * joined.
+ */
 export async function joinCluster(
   server: string | undefined,
   flags: JoinFlags,
@@ -99,7 +102,7 @@ function serverFlagsIn({ agent, port }: JoinFlags): string[] {
   return [...(agent === false ? ['--no-agent'] : []), ...(port === undefined ? [] : ['--port'])];
 }
 
-/** The API servers that the node's kubeconfig names. */
+/** Returns the API server URLs in the node's kubeconfig. */
 async function serversOf(home: MachineHome): Promise<string[]> {
   const { server, servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'node')]);
   return [server, ...servers];
@@ -115,19 +118,22 @@ async function tokenFrom({ token, tokenFile }: JoinFlags): Promise<JoinToken | u
   }
 }
 
-/** Throws ApiError Conflict when the machine is a node already. */
+/**
+ * Returns the connection settings for joining as a server. Throws ApiError Conflict if the machine is already
+ * a node.
+ */
 function newcomer(known: MachineRecord | undefined, invitation: Invitation | undefined): Invitation {
   if ((!known || known.server) && invitation) return invitation;
   throw new ApiError(
     'Conflict',
-    `this machine is node ${known?.name} of cluster ${known?.cluster}: 'gantry leave' before it becomes a server`,
+    `this machine is already node ${known?.name} of cluster ${known?.cluster}; run 'gantry leave' before joining as a server`,
   );
 }
 
 interface Preparation {
   flags: JoinFlags;
   invitation: Invitation | undefined;
-  /** Of the API server, if the user gave one. */
+  /** The API server's URL, if the user specified an address. */
   url: string | undefined;
 }
 
@@ -137,7 +143,7 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // The facts leave out loopback addresses, which the node of a server on the same machine may use.
+  // `machineFacts` omits loopback addresses, but a node may use one if its server runs on the same machine.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

@@ -1,4 +1,4 @@
-/** Takes a server's member out of the store that it shares with others. */
+/** Removes a departing server's member from the etcd cluster. */
 
 import { hasReason } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
@@ -12,20 +12,24 @@ import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-ho
 import { readSavedMembers } from './saved-members.ts';
 import { forgetMember, storeDirectory } from './store-directory.ts';
 
-/** Of the cluster without this machine; none: it ends with it. Throws what the client throws when nobody can tell. */
+/**
+ * Returns the other servers' etcd members. An empty list means that this is the only server. Rethrows client
+ * errors if the API server is unreachable.
+ */
 export async function otherMembers(
   home: MachineHome,
   { name, server }: MachineRecord,
 ): Promise<StoreMember[]> {
   if (!server?.member) return [];
-  // Its own API server no longer runs.
+  // A removed server no longer runs an API server, so use the saved member list.
   if (server.member.isRemoved) {
     const { peers = [] } = (await readSavedMembers(home)) ?? {};
     return peers.map((peer) => ({ name: peer.name, address: addressIn(peer.peerUrl) }));
   }
   return asAdmin(home, async (client) => {
     const { members } = await storeDirectory(client).catch((error: unknown) => {
-      // The only server, which was cut off before it told of its store.
+      // Conflict means that this is the only server, and its setup was interrupted before it published the
+      // member list.
       if (hasReason(error, 'Conflict')) return { members: [] };
       throw error;
     });
@@ -38,9 +42,10 @@ export async function leaveStore(
   others: readonly StoreMember[],
   { home, clock }: Pick<MachineContext, 'home' | 'clock'>,
 ): Promise<void> {
-  // A member of this name is then its replacement.
+  // The member is already removed. Any member that now has this name belongs to a replacement server.
   if (server?.member?.isRemoved) return;
-  // First: without its member, the API server of this machine answers nothing.
+  // Update the server list first, because the local API server stops responding once its etcd member is
+  // removed.
   await asAdmin(home, (client) => forgetMember(client, name));
   await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) => removeMember(etcd, name, clock));
 }

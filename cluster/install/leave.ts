@@ -1,7 +1,7 @@
 /**
- * `gantry leave`: takes this machine out of its cluster, and everything of Gantry away from it again. Run again, it goes on
- * where it was cut off: what the machine is, is forgotten last. The data of persistent volumes is deleted only with
- * `--delete-volumes`.
+ * Implements `gantry leave`, which removes this machine from its cluster and deletes Gantry's state from it.
+ * machine.json is deleted last, so running the command again resumes an interrupted run. Persistent volume
+ * data is deleted only with `--delete-volumes`.
  */
 
 import { readdir, rmdir } from 'node:fs/promises';
@@ -38,14 +38,17 @@ import { endUnit, usesSystemd } from './started-machine.ts';
 
 const deadlineMs = 5000;
 const pollMs = 200;
-/** For containers that still run and whose volumes are kept. */
+/** The termination grace period for containers that are still running, if their volumes are retained. */
 const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
 
 export interface LeaveFlags extends DirectoryFlags {
-  /** How long its tasks may take to end. */
+  /** How long to wait for the node's tasks to terminate. */
   timeout: string;
-  /** Also when the cluster ends with it. Implies `keepVolumes`, unless `deleteVolumes` is set. */
+  /**
+   * Leave even if this is the only server, which destroys the cluster. Implies `keepVolumes`, unless
+   * `deleteVolumes` is set.
+   */
   force?: boolean;
   /** Leave although the machine holds volume data, which stays on its disk. */
   keepVolumes?: boolean;
@@ -58,12 +61,12 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   if (flags.keepVolumes && flags.deleteVolumes)
     throw new ApiError(
       'BadRequest',
-      '--keep-volumes and --delete-volumes contradict each other; give one of them',
+      '--keep-volumes and --delete-volumes are mutually exclusive; specify only one',
     );
   const machine = await readMachine(home);
   const volumes = await storedVolumes(home.nodeRoot);
   if (!machine) {
-    output.out(`this machine is in no cluster: there is no ${home.recordFile}\n`);
+    output.out(`this machine is not part of a cluster: ${home.recordFile} does not exist\n`);
     if (volumes.length > 0 && flags.deleteVolumes) {
       for (const directory of volumeDirectories(home)) await removeFiles(directory);
       for (const directory of [home.nodeRoot, home.data]) await rmdir(directory).catch(() => undefined);
@@ -79,7 +82,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   if (machine.server && others.length === 0 && !flags.force)
     throw new ApiError(
       'Conflict',
-      `this machine has the only server of cluster ${machine.cluster}: the cluster ends with it, and its store is deleted; --force does it`,
+      `this machine is the only server of cluster ${machine.cluster}, so leaving destroys the cluster and deletes its data; pass --force to proceed`,
     );
   if (volumes.length > 0 && !flags.force && !flags.keepVolumes && !flags.deleteVolumes)
     throw new ApiError(
@@ -89,10 +92,10 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   const steps = new Steps(3, output, clock);
   await steps.run('leave the cluster', async (note) => {
     const ends = machine.server && others.length === 0;
-    note(ends ? 'which ends' : await takeLeave(machine, timeoutMs, context));
+    note(ends ? 'last server; the cluster is destroyed' : await takeLeave(machine, timeoutMs, context));
     if (others.length > 0) await leaveStore(machine, others, context);
   });
-  await steps.run('end processes and containers', async (note) => {
+  await steps.run('stop processes and containers', async (note) => {
     if (usesSystemd(home)) await endUnit();
     note(await endParts(home, clock));
     const places = {
@@ -103,7 +106,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
     const graceMs = volumes.length > 0 && !flags.deleteVolumes ? containerGraceMs : 0;
     await destroyNode({ ...places, graceMs, cgroupParent: `/gantry/${machine.name}` });
   });
-  // Tasks may have written to a volume until now.
+  // List the volumes again, because tasks could write to them until they were stopped.
   const kept = flags.deleteVolumes ? [] : await storedVolumes(home.nodeRoot);
   await steps.run('remove the data', async (note) => {
     for (const file of machine.kubeconfigs ?? [])
@@ -118,7 +121,10 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   return 0;
 }
 
-/** As the node itself, which may end its own tasks and give up its name. Says what became of it. */
+/**
+ * Terminates the node's tasks and removes the Node, using the node's own credentials. Returns a description
+ * of the outcome for the user.
+ */
 async function takeLeave(
   machine: MachineRecord,
   timeoutMs: number,
@@ -127,7 +133,7 @@ async function takeLeave(
   const { home } = context;
   const { name } = machine;
   if (machine.server?.member?.isRemoved)
-    return `unless another machine has taken the name, 'gantry remove node/${name}' removes the node`;
+    return `run 'gantry remove node/${name}' to remove the node, unless another machine now uses that name`;
   try {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
     try {
@@ -138,12 +144,15 @@ async function takeLeave(
       client.close();
     }
   } catch (error) {
-    if (hasReason(error, 'Unauthorized', 'NotFound')) return `node ${name} was removed already`;
-    return `${messageOf(error)}; 'gantry remove node/${name}' tells the cluster later`;
+    if (hasReason(error, 'Unauthorized', 'NotFound')) return `node ${name} was already removed`;
+    return `${messageOf(error)}; run 'gantry remove node/${name}' later to remove the node from the cluster`;
   }
 }
 
-/** As when the machine is switched off: in order, each with its time, and replaced elsewhere. */
+/**
+ * Triggers a graceful node shutdown and waits for it. Tasks terminate in order, each with its grace period,
+ * and are replaced on other nodes.
+ */
 async function endTasks(
   client: Client,
   { machine, timeoutMs }: { machine: MachineRecord; timeoutMs: number },
@@ -173,11 +182,11 @@ async function removeMachineFiles(
         .map((name) => join(home.nodeRoot, name))
         .filter((path) => !volumeDirectories(home).includes(path))
     : [home.nodeRoot];
-  // Drafts of a write that was cut off carry the file's name.
+  // The pattern also matches temporary files left by an interrupted kubeconfig write.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
   const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
   await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));
   await removeFiles(home.recordFile);
-  // Somebody may keep other things there.
+  // Remove the directories only if they are empty, because the user may store other files there.
   for (const directory of [home.config, home.data, home.run]) await rmdir(directory).catch(() => undefined);
 }

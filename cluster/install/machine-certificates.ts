@@ -1,6 +1,7 @@
 /**
- * Who the processes of a server are, by the authority that it keeps. What exists is kept; what is missing, or was made for
- * other addresses, is made. Kubeconfigs name the files, so that renewed ones are read while the processes run.
+ * Issues the certificates and kubeconfigs of a server's components from the server's own CA. Existing
+ * certificates are reused unless they were issued for other addresses. The kubeconfigs refer to certificate
+ * files by path, so running components pick up renewals.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -50,13 +51,15 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
   await writeWayIn(home, { cluster, url, user: 'node', certificate: 'node-client' });
 }
 
-/** The first server makes it. */
+/**
+ * Returns the CA that this server signs with. On the first server, creates the root CA if it does not exist.
+ */
 function authorityOf(directory: string, server: ServerRecord): Promise<KeyPair> {
   const base = authorityIn(directory, server);
   return base === join(directory, 'ca') ? ensureAuthority(directory) : readKeyPair(base);
 }
 
-/** Its own server, and those that whoever uses the file has heard of meanwhile. */
+/** Returns this server's URL, followed by the other API server URLs already recorded in the kubeconfig. */
 async function serversIn(file: string, url: string): Promise<string[]> {
   const { servers = [] } = existsSync(file) ? await loadClusterConfig([file]) : {};
   return [...new Set([url, ...servers])];
@@ -68,7 +71,7 @@ interface AdminsWayIn {
   pair: KeyPair;
 }
 
-/** One file with everything in it, to be copied to where it is needed. */
+/** Writes admin.kubeconfig with embedded certificates, so that it can be copied to other machines. */
 async function writeAdminsWayIn(home: MachineHome, { cluster, url, pair }: AdminsWayIn): Promise<void> {
   const file = kubeconfigIn(home, 'admin');
   const identity = { clientCertificate: pair.certPem, clientKey: pair.keyPem };
@@ -81,9 +84,9 @@ async function writeAdminsWayIn(home: MachineHome, { cluster, url, pair }: Admin
 export interface WayIn {
   cluster: string;
   url: string;
-  /** The kubeconfig is called after it. */
+  /** The user name, which also names the file: `<user>.kubeconfig`. */
   user: string;
-  /** In pki/, without the ending. */
+  /** The base name of the client certificate and key in pki/, without the extension. */
   certificate: string;
 }
 

@@ -1,4 +1,4 @@
-/** What the commands of a machine are handed. */
+/** The dependencies of `gantry server`, `gantry join` and `gantry leave`. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Output } from '../output.ts';
 import type { MachineHome } from './machine-home.ts';
@@ -8,12 +8,20 @@ export interface MachineContext {
   clock: Clock;
   output: Output;
   isRoot: boolean;
-  /** The user's, that the context goes into; an absolute path, as it is remembered. */
+  /**
+   * The user's kubeconfig, into which the cluster's context is merged. The path is absolute because it is
+   * saved in machine.json.
+   */
   kubeconfigFile: string;
-  /** Of a cluster, in the user's kubeconfig. */
+  /** Returns the name of a cluster's context in the user's kubeconfig. */
   contextOf: (cluster: string) => string;
-  /** Of these sets (cluster/system-packages.sh), what is missing; root only. */
+  /**
+   * Installs any missing packages of the named sets (cluster/system-packages.sh). Does nothing unless running
+   * as root.
+   */
   installPackages: (sets: readonly string[]) => Promise<void>;
-  /** Has the machine's processes run as machine.json says; gives how, for the user. */
+  /**
+   * Starts the components configured in machine.json. Returns a description for the user of how they are run.
+   */
   start: () => Promise<string>;
 }

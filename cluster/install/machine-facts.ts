@@ -1,4 +1,4 @@
-/** What the machine says of itself: its name, and its addresses. */
+/** Detects this machine's host name and IP addresses. */
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -23,10 +23,13 @@ export async function machineFacts(): Promise<MachineFacts> {
   return { hostName: hostname(), addresses: addresses.map(({ address }) => address) };
 }
 
-/** Each machine has such addresses on each link, where they mean something else. */
+/**
+ * Returns whether an address is IPv6 link-local. Such addresses are only meaningful on one interface, so they
+ * cannot identify a machine.
+ */
 const isOfLink = (address: string): boolean => isInRange(parseRange('fe80::/10'), address);
 
-/** The address of this machine that the server of this URL sees. Throws the connection's error. */
+/** Returns the local IP address used to connect to `url`. Throws if the connection fails. */
 export async function addressTowards(url: string): Promise<string | undefined> {
   const { hostname, port } = new URL(url);
   const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) });

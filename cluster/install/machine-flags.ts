@@ -7,42 +7,42 @@ export interface MachineFlags extends DirectoryFlags {
   address?: string;
   nodeName?: string;
   driver?: Driver;
-  /** For the node agent, without the dashes: `cpu-policy=static`. */
+  /** Extra node agent flags without the leading dashes, such as `cpu-policy=static`. */
   agentFlag?: string[];
-  /** How long to wait until all is ready: 60s, 2m. */
+  /** How long to wait for the components to become ready, such as `60s` or `2m`. */
   wait: string;
   foreground?: boolean;
 }
 
 export interface ServerFlags extends MachineFlags, ApiServerOptions {
-  /** Of the cluster. */
+  /** The cluster name. */
   name?: string;
   port?: string;
   store?: string;
-  /** Further names and addresses of the API server. */
+  /** Additional host names and IP addresses for the API server's certificate. */
   tlsSan?: string[];
-  /** For services of type LoadBalancer, `192.168.1.200-192.168.1.250`. */
+  /** The address pool for Services of type LoadBalancer, such as `192.168.1.200-192.168.1.250`. */
   loadBalancerAddresses?: string;
-  /** Who signs for hosts of ways in, by ACME. */
+  /** The directory URL of the ACME server that issues certificates for Ingress hosts. */
   acmeDirectory?: string;
   acmeEmail?: string;
   acmeAgreeToTerms?: boolean;
-  /** Of an authority that not everybody trusts. */
+  /** The CA certificate file for an ACME server that is not publicly trusted. */
   acmeCaFile?: string;
   /** Continue as the only etcd member, after a majority of the servers is lost. */
   recoverQuorum?: boolean;
-  /** False: no tasks run here. */
+  /** Whether to run a node agent. If false, no tasks run on this server. */
   agent?: boolean;
 }
 
 export interface JoinFlags extends MachineFlags, ApiServerOptions {
-  /** `<id>.<secret>.<hash>` */
+  /** The join token, in the form `<id>.<secret>.<hash>`. */
   token?: string;
-  /** Where it stands instead; `-`: on standard input. */
+  /** A file that contains the join token, or `-` for standard input. */
   tokenFile?: string;
-  /** The machine becomes a server too. */
+  /** Whether the machine joins as a server instead of only as a node. */
   server?: boolean;
-  /** Of a server: */
+  /** Whether to run a node agent. Like `port`, this applies only with `--server`. */
   agent?: boolean;
   port?: string;
 }

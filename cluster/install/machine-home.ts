@@ -1,9 +1,9 @@
 /**
- * One machine of a cluster on several: where it keeps what, and what it is.
+ * The directory layout and saved configuration of one machine in a multi-machine cluster.
  *
- *   /etc/gantry        machine.json (MachineRecord), pki/, pki/store/, admin.kubeconfig and those of its processes
- *   /var/lib/gantry    store/, node/ (images, volumes, records of tasks), logs/
- *   /run/gantry        parts.json, node/
+ *   /etc/gantry       machine.json (MachineRecord), pki/, pki/store/, admin.kubeconfig, component kubeconfigs
+ *   /var/lib/gantry   store/, node/ (images, volumes, task records), logs/
+ *   /run/gantry       parts.json, node/
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -13,21 +13,26 @@ import type { Driver } from '../host/driver.ts';
 import { readJson } from '../host/json-file.ts';
 import type { SupervisedHome } from '../part.ts';
 
-/** machine.json */
+/** The contents of machine.json: this machine's role and configuration. */
 export interface MachineRecord {
-  /** The cluster's name: its context, and what the names of its tasks end with. */
+  /** The cluster name, used for the kubeconfig context and as the suffix of task DNS names. */
   cluster: string;
-  /** Of the machine, and of its node. */
+  /** The machine name, which is also the name of its Node. */
   name: string;
-  /** Where the other machines reach this one. */
+  /** The IP address at which other machines reach this machine. */
   address: string;
-  /** The same of the other IP family: tasks and services of the cluster have addresses of both then. */
+  /**
+   * The machine's address in the other IP family. If set, the cluster's tasks and Services are dual-stack.
+   */
   secondAddress?: string;
-  /** Absent: it only runs tasks. */
+  /** The control plane configuration. Unset on a machine that is only a node. */
   server?: ServerRecord;
-  /** Absent: it runs no tasks. */
+  /** The node agent configuration. Unset on a server that runs no tasks. */
   agent?: AgentRecord;
-  /** The build that its processes run from, since `gantry upgrade`; absent: that of their supervisor. */
+  /**
+   * The release directory that components run from, set by `gantry upgrade`. If unset, they run from the
+   * supervisor's own installation.
+   */
   release?: string;
   /** The user's kubeconfigs that the context was merged into. */
   kubeconfigs?: string[];
@@ -37,24 +42,36 @@ export interface ServerRecord extends ApiServerSettings {
   /** The store's URL, without the certificates of the cluster's own etcd. */
   store: string;
   port: number;
-  /** Further names and addresses of the API server. */
+  /** Additional host names and IP addresses for the API server's certificate. */
   names: string[];
-  /** Its member of the store that all servers share; absent: the store is elsewhere, or in files of this machine alone. */
+  /**
+   * This server's member in the cluster's etcd. Unset if the server uses an external store or the embedded
+   * store.
+   */
   member?: MemberRecord;
-  /** Servers that were there have signed the authorities that it signs with. */
+  /**
+   * Whether this server joined an existing cluster, and therefore signs with intermediate CAs issued by the
+   * existing servers.
+   */
   hasJoined?: boolean;
 }
 
 export interface MemberRecord {
-  /** What it is started with for the first time (cluster/etcd); absent: it was the first. */
+  /**
+   * The `--initial-cluster` value for the member's first start (see cluster/etcd). Unset for the first
+   * member.
+   */
   joining?: string;
-  /** The cluster has removed it. The machine runs no server processes until it joins again. */
+  /**
+   * Whether the member was removed from etcd. If so, the machine runs no control plane components until it
+   * joins again.
+   */
   isRemoved?: boolean;
 }
 
 export interface AgentRecord {
   driver: Driver;
-  /** Without the dashes: `cpu-policy=static`. */
+  /** Extra node agent flags without the leading dashes, such as `cpu-policy=static`. */
   flags: string[];
 }
 
@@ -66,10 +83,10 @@ export interface MachineDirectories {
 
 export interface MachineHome extends Omit<SupervisedHome, 'name'>, MachineDirectories {
   pki: string;
-  /** Who has these certificates, has the store. */
+  /** The directory of the etcd certificates, which grant full access to the cluster's data. */
   storePki: string;
   store: string;
-  /** Of the node agent: what outlives a reboot, and what does not. */
+  /** The node agent's directories: `nodeRoot` survives a reboot, and `nodeRun` does not. */
   nodeRoot: string;
   nodeRun: string;
 }
@@ -108,7 +125,10 @@ export function machineHome(directories: MachineDirectories): MachineHome {
 export const kubeconfigIn = ({ config }: MachineHome, user: string): string =>
   join(config, `${user}.kubeconfig`);
 
-/** Repeatable. Keys are private; agents make the directories they run in. */
+/**
+ * Creates the machine's directories if they are missing. Key directories are accessible only to their owner.
+ * The node agent creates its own directories.
+ */
 export async function createMachineHome(home: MachineHome): Promise<void> {
   await mkdir(home.storePki, { recursive: true, mode: 0o700 });
   for (const directory of [home.config, home.data, home.run, home.logs])

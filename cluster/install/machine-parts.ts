@@ -1,4 +1,4 @@
-/** The processes of one machine of a cluster: their command lines, from machine.json. */
+/** Builds the command lines of a machine's components from machine.json. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,21 +13,24 @@ import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord }
 export interface PartsSetting {
   installation: Installation;
   isRoot: boolean;
-  /** Whether they write to files of their own, and not where their supervisor does. */
+  /** Whether each component writes to its own log file instead of the supervisor's output. */
   hasLogs: boolean;
 }
 
-/** Where its processes are started from. */
+/**
+ * Returns the installation that the machine's components run from: the release set by an upgrade, or else
+ * `own`.
+ */
 export function installationOf(machine: MachineRecord | undefined, own: Installation): Installation {
   return machine?.release === undefined ? own : { ...own, dist: join(machine.release, 'dist') };
 }
 
-/** What its processes need of the system: sets of cluster/system-packages.sh. */
+/** Returns the package sets (cluster/system-packages.sh) that the machine's components require. */
 export function packagesOf({ agent, server }: MachineRecord): string[] {
   return [...(agent && agent.driver !== 'unconfined' ? ['node'] : []), ...(server?.member ? ['etcd'] : [])];
 }
 
-/** In the order they are started. */
+/** Returns the machine's components in start order. */
 export function machineParts(
   home: MachineHome,
   machine: MachineRecord,
@@ -52,14 +55,17 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
 }
 
 /**
- * The files of the CA that a server signs with, without their ending. The first server signs with the root until a rotation
- * gives it an intermediate CA like the others.
+ * Returns the base path (without extension) of the CA files that a server signs with. The first server signs
+ * with the root CA until a rotation gives it an intermediate CA like the other servers.
  */
 export function authorityIn(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
   return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');
 }
 
-/** With addresses of both IP families, or of IPv6 alone, tasks and services of the cluster have the same. */
+/**
+ * The task and Service CIDRs for each IP family. The cluster uses the same families as the server's
+ * addresses.
+ */
 const ranges = {
   4: { tasks: usualClusterRange.clusterCidr, services: defaultServiceCidr },
   6: { tasks: 'fd67:616e:7472::/49', services: 'fd67:616e:7472:ffff::/112' },
@@ -80,7 +86,8 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
   const { name: machine, address, server } = record;
   if (!server) return [];
   const { tasks, services } = rangesOf(record);
-  // The same over restarts, so that a new process leads at once instead of waiting for the lease of the one before.
+  // Use a stable leader election identity, so that a restarted process takes over immediately instead of
+  // waiting for its old lease to expire.
   const elected = (name: string): string[] => [
     ...['--kubeconfig', kubeconfigIn(home, name)],
     ...['--identity', `${name}-on-${machine}`],
@@ -150,7 +157,7 @@ export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boo
   return [
     ...['--kubeconfig', kubeconfigIn(home, 'node')],
     ...['--pki-dir', home.pki],
-    // A server signs for its own node.
+    // A server issues its own node's certificates, so only other nodes rotate them through the API.
     ...(server ? [] : ['--rotate-certificates']),
     ...['--name', name],
     ...['--address', allAddresses(machine).join(','), '--port', '10250'],
@@ -160,7 +167,7 @@ export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boo
     ...['--machine', [home.config, home.data, home.run].join(',')],
     ...['--driver', agent?.driver ?? 'auto'],
     ...(isRoot ? ['--task-cidr', 'auto'] : ['--dns-port', '0', '--service-proxy', 'none']),
-    // The last one counts.
+    // The user's flags come last, so that they override the defaults above.
     ...(agent?.flags ?? []).map((flag) => `--${flag}`),
   ];
 }

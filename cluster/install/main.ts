@@ -1,6 +1,7 @@
 /**
- * Process entry of a machine's supervisor, in the background and as a systemd unit: `main.js <config> <data> <run>`, its
- * three directories. SIGHUP reads machine.json anew; SIGTERM ends all processes but the containers; SIGUSR2 ends this one alone.
+ * Entry point of a machine's supervisor, run in the background or as a systemd unit: `main.js <config dir>
+ * <data dir> <run dir>`. SIGHUP reloads machine.json. SIGTERM stops all components but leaves containers
+ * running. SIGUSR2 exits the supervisor only.
  */
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -14,7 +15,10 @@ const [configDirectory = config, dataDirectory = data, runDirectory = run] = pro
 const home = machineHome({ config: configDirectory, data: dataDirectory, run: runDirectory });
 const logger = processLogger('supervisor');
 
-/** systemd says which file is its journal; the variable alone may come from a login session. */
+/**
+ * Returns whether stdout is the systemd journal. $JOURNAL_STREAM may be inherited from a login session, so
+ * its device and inode are compared with those of stdout.
+ */
 function writesToJournal(): boolean {
   const { dev, ino } = fstatSync(1);
   return process.env['JOURNAL_STREAM'] === `${dev}:${ino}`;
@@ -31,7 +35,7 @@ process.on('SIGHUP', () => {
   machine
     .reload()
     .catch((error: unknown) =>
-      logger.error({ err: error }, 'machine.json cannot be read; going on with the parts known'),
+      logger.error({ err: error }, 'cannot read machine.json; keeping the current components'),
     );
 });
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'] as const)

@@ -1,4 +1,7 @@
-/** The certificates of a node, asked for by itself: the first as who has a join token, the other as the node. */
+/**
+ * Requests a node's certificates: the client certificate with the join token, then the serving certificate
+ * with the node's own identity.
+ */
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +21,10 @@ import { writeJson } from '../host/json-file.ts';
 import { writeWayIn } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 
-/** Who this machine is, is written down only when the cluster has agreed: its name may be taken. */
+/**
+ * Requests the node's client certificate and writes its kubeconfig. machine.json is written only after the
+ * request is approved, because the node name may already be in use.
+ */
 export async function fetchIdentity(
   home: MachineHome,
   machine: MachineRecord,
@@ -41,11 +47,14 @@ export function refuseToken(error: unknown): never {
   if (!hasReason(error, 'Unauthorized')) throw error;
   throw new ApiError(
     'Unauthorized',
-    "the cluster does not take this join token: it has ended, was deleted, or is mistyped; 'gantry token create' makes another",
+    "the cluster rejected this join token: it has expired, was deleted, or is mistyped; run 'gantry token create' on a server to get a new one",
   );
 }
 
-/** Asked for as the node itself: for its own name and address. */
+/**
+ * Requests a serving certificate for the node's name and address, unless the current one matches the address
+ * and CA. Authenticates as the node.
+ */
 export async function ensureServingCertificate(
   home: MachineHome,
   { name, address }: MachineRecord,
@@ -67,7 +76,10 @@ async function servesUnder(home: MachineHome, address: string): Promise<boolean>
   return readCertificate(chain).checkIP(address) !== undefined && isTrustedBy(chain, ca);
 }
 
-/** Where there is a certificate, there is its key. */
+/**
+ * Writes a certificate and its key. The certificate is deleted first and written last, so it never exists
+ * without the matching key.
+ */
 export async function writeIdentity(
   directory: string,
   name: string,

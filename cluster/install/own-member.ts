@@ -1,4 +1,4 @@
-/** What `gantry server` does about this server's etcd member, before and after it starts the processes. */
+/** The etcd membership steps that `gantry server` performs before and after it starts the components. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { recoveryAdvice } from '../../api/kinds/control-plane/control-plane.ts';
@@ -15,7 +15,10 @@ import type { MachineHome, MachineRecord } from './machine-home.ts';
 import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
 import { forgetMember, storeDirectory, tellMember } from './store-directory.ts';
 
-/** A new store URL restarts the API server, so it changes only when it names an endpoint that is no longer a member. */
+/**
+ * Updates the store URL to the saved etcd peers, but only if the URL lists an endpoint that is no longer a
+ * member. Changing the URL restarts the API server.
+ */
 export async function withCurrentPeers(machine: MachineRecord, home: MachineHome): Promise<MachineRecord> {
   const { server } = machine;
   const saved = await readSavedMembers(home);
@@ -27,7 +30,10 @@ export async function withCurrentPeers(machine: MachineRecord, home: MachineHome
   return { ...machine, server: { ...server, store: storeUrl([machine, ...peers], home.storePki) } };
 }
 
-/** Tells etcd and the list of servers where this member is, and drops servers from the list that etcd does not have. */
+/**
+ * Publishes this member's address to etcd and to the cluster's server list, and removes listed servers that
+ * are no longer etcd members.
+ */
 export async function announceMember(
   client: Client,
   machine: MachineRecord,
@@ -36,7 +42,8 @@ export async function announceMember(
   if (!machine.server?.member) return;
   const endpoints = endpointsInUrl(machine.server.store);
   await tellMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
-  // In this order: a server that joins meanwhile is a member before it is listed.
+  // Read the server list before the etcd members. A joining server becomes a member before it is listed, so
+  // it cannot be removed by mistake.
   const listed = (await storeDirectory(client)).members;
   const members = await withEtcd(context, endpoints, async (etcd) => {
     await updatePeerUrl(etcd, machine, context.clock);

@@ -1,6 +1,6 @@
 /**
- * What this machine is to be: from what it is already, the flags of a command, and what its network says. Pure. What is not
- * said again stays as it was.
+ * Computes a machine's configuration from its saved state, the command's flags and its network addresses. An
+ * omitted flag keeps its saved value. Pure functions.
  */
 
 import { isIP } from 'node:net';
@@ -19,15 +19,20 @@ import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './ma
 
 export interface MachineFacts {
   hostName: string;
-  /** Addresses of this machine that others may reach: those of IPv4 first, and of these the one with the default route. */
+  /**
+   * The machine's externally reachable addresses. IPv4 comes first, and within each family the interface with
+   * the default route comes first.
+   */
   addresses: readonly string[];
-  /** Whether it can have a member of the store that several servers share: etcd is there, or may be installed. */
+  /** Whether the machine can run an etcd member, because etcd is installed or can be installed. */
   canHaveMember?: boolean;
 }
 
 export const usualServerPort = 6443;
 
-/** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
+/**
+ * Returns the configuration for `gantry server`. Throws ApiError BadRequest or Conflict for an invalid flag.
+ */
 export function planServer(
   known: MachineRecord | undefined,
   options: ServerFlags,
@@ -36,7 +41,7 @@ export function planServer(
   if (known && !known.server)
     throw new ApiError(
       'Conflict',
-      `this machine is node ${known.name} of cluster ${known.cluster}: 'gantry leave' takes it out of that first`,
+      `this machine is already node ${known.name} of cluster ${known.cluster}; run 'gantry leave' first`,
     );
   const cluster = options.name ?? known?.cluster ?? usualClusterName;
   refuse('--name', dnsLabelError(cluster, 40));
@@ -61,8 +66,9 @@ export function planServer(
 }
 
 /**
- * All servers of a cluster allot addresses from the same ranges, and who asks for no family gets the first. `service`: the API's own.
- * Throws ApiError Conflict.
+ * Throws ApiError Conflict unless the machine's IP families match the cluster's, in the same order. All
+ * servers allocate addresses from the same ranges, and the first family is the default. The first argument is
+ * the `kubernetes` Service.
  */
 export function refuseOtherFamilies(
   { metadata: { annotations = {} }, spec }: Pick<Service, 'metadata' | 'spec'>,
@@ -76,11 +82,14 @@ export function refuseOtherFamilies(
   if (families.length > 0 && !isDeepStrictEqual(families, own))
     throw new ApiError(
       'Conflict',
-      `the cluster has addresses of ${families.join(' and ')}: say one of each that this machine has with --address, in this order`,
+      `the cluster uses ${families.join(' and ')}; pass --address with one address of this machine per IP family, in that order`,
     );
 }
 
-/** The first endpoint of a store URL is the member of this machine. */
+/**
+ * Returns the store URL with its first endpoint, which is always the local member, set to this machine's
+ * current address.
+ */
 function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home: MachineHome): string {
   const [, ...others] = endpointsInUrl(url).map((endpoint) => ({ address: addressIn(endpoint) }));
   return storeUrl([own, ...others], home.storePki);
@@ -88,7 +97,10 @@ function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home:
 
 type StoreRecord = Omit<ServerRecord, 'port' | 'names'>;
 
-/** One that other servers can join, where the machine can have that. */
+/**
+ * Chooses the store for a new cluster: etcd if available, so that other servers can join, and otherwise the
+ * embedded store.
+ */
 function firstStore(
   home: MachineHome,
   place: Pick<MachineRecord, 'name' | 'address'>,
@@ -99,7 +111,9 @@ function firstStore(
     : { store: `embedded:${home.store}` };
 }
 
-/** Throws ApiError BadRequest or Conflict, naming the flag that is wrong. */
+/**
+ * Returns the configuration for `gantry join`. Throws ApiError BadRequest or Conflict for an invalid flag.
+ */
 export function planNode(
   known: MachineRecord | undefined,
   options: MachineFlags,
@@ -114,7 +128,10 @@ interface PlannedMachine {
   agent: AgentRecord;
 }
 
-/** Throws ApiError BadRequest, naming the flag that is wrong. */
+/**
+ * Returns the name, addresses and agent settings common to servers and nodes. Throws ApiError BadRequest or
+ * Conflict for an invalid flag.
+ */
 function planMachine(
   known: MachineRecord | undefined,
   options: MachineFlags,
@@ -125,7 +142,7 @@ function planMachine(
   if (known && known.name !== name)
     throw new ApiError(
       'Conflict',
-      `this machine is ${known.name}: 'gantry leave' before it gets another name`,
+      `this machine is already named ${known.name}; run 'gantry leave' before changing its name`,
     );
   const agent = {
     driver: options.driver ?? known?.agent?.driver ?? 'auto',
@@ -143,19 +160,26 @@ function planMachine(
   return { place: { name, address, ...(secondAddress === undefined ? {} : { secondAddress }) }, agent };
 }
 
-/** One, or one of each IP family. */
+/**
+ * Validates and returns the machine's addresses: a single address, or one per IP family. Defaults to the
+ * first detected address.
+ */
 function addressesOf(wanted: readonly string[] | undefined, addresses: readonly string[]): readonly string[] {
   const own = addresses.join(', ') || 'none';
   const [first] = addresses;
   if (wanted === undefined) {
     if (first !== undefined) return [first];
-    throw new ApiError('BadRequest', 'this machine has no IP address that others could reach: give it one');
+    throw new ApiError(
+      'BadRequest',
+      'this machine has no IP address that other machines can reach; configure one on a network interface',
+    );
   }
   const families = wanted.map(familyOf);
   if (families.includes(undefined) || new Set(families).size < wanted.length)
     refuse('--address', `must be an IP address, or one of each family, not ${JSON.stringify(wanted.join())}`);
   const foreign = wanted.find((address) => !addresses.includes(address));
-  if (foreign !== undefined) refuse('--address', `${foreign} is not of this machine, which has ${own}`);
+  if (foreign !== undefined)
+    refuse('--address', `${foreign} is not an address of this machine, which has ${own}`);
   return wanted;
 }
 
@@ -169,7 +193,7 @@ function portOf(text: string): number {
 function hostNameError(name: string): string | undefined {
   const isName =
     name.length <= 253 && name.split('.').every((part) => dnsLabelError(part.toLowerCase()) === undefined);
-  return isName ? undefined : `${JSON.stringify(name)} is neither a name nor an address`;
+  return isName ? undefined : `${JSON.stringify(name)} is not a valid host name or IP address`;
 }
 
 function refuse(flag: string, problem: string | undefined): void {

@@ -40,9 +40,9 @@ import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-ho
 import { readSavedMembers, saveMembers } from './saved-members.ts';
 import { stopMachine } from './started-machine.ts';
 
-/** recovery.json */
+/** The contents of recovery.json, which marks a quorum recovery as in progress. */
 export interface Recovery {
-  /** The directory with etcd's data from before. */
+  /** The directory that holds a copy of etcd's data from before the recovery. */
   copy: string;
   /** The members that the recovery removes. */
   lost: string[];
@@ -50,9 +50,9 @@ export interface Recovery {
 
 const pollMs = 100;
 const connectMs = 2000;
-/** etcd replays its log before it serves. */
+/** The timeout for etcd to start. It is long because etcd replays its log before it serves requests. */
 const startMs = 300_000;
-/** More revisions than the lost members can have been ahead. */
+/** The number of revisions to skip. It exceeds any lead that the lost members could have had. */
 const revisionGap = 1_000_000_000;
 
 const fileIn = (home: MachineHome): string => join(home.store, 'recovery.json');
@@ -60,7 +60,10 @@ const fileIn = (home: MachineHome): string => join(home.store, 'recovery.json');
 export const isRecovering = (home: MachineHome): boolean => existsSync(fileIn(home));
 export const finishRecovery = (home: MachineHome): Promise<void> => rm(fileIn(home), { force: true });
 
-/** Leaves the machine stopped, with etcd's data ready for a start as the only member. Throws ApiError Conflict. */
+/**
+ * Stops the machine's components and prepares etcd's data to start as the only member. Throws ApiError
+ * Conflict if recovery is not possible or not needed.
+ */
 export async function recoverQuorum(machine: MachineRecord, context: MachineContext): Promise<Recovery> {
   const { home, clock, output } = context;
   if (!machine.server?.member || !existsSync(join(home.store, 'member')))
@@ -89,7 +92,10 @@ export async function recoverQuorum(machine: MachineRecord, context: MachineCont
   return recovery;
 }
 
-/** Resolves with the names of the other members. */
+/**
+ * Verifies that the quorum is lost, and returns the names of the other members. Throws ApiError Conflict
+ * otherwise.
+ */
 async function checkQuorumIsLost(
   machine: MachineRecord,
   begun: Recovery | undefined,
@@ -102,7 +108,8 @@ async function checkQuorumIsLost(
     examine(local, context),
     Promise.all(members.map((member) => examinePeer(member, context))),
   ]);
-  // The data may be changed already, so the recovery goes on unless this member is part of a working cluster again.
+  // An interrupted recovery may already have changed the data, so continue it unless this member is part of a
+  // working cluster again.
   if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
   const refusal = recoveryRefusal(own, peers);
   if (refusal === undefined) return peers.map(({ name }) => name);
@@ -112,7 +119,10 @@ async function checkQuorumIsLost(
 
 type Candidate = Omit<KnownMember, 'id'>;
 
-/** A server of an earlier version has saved no members. */
+/**
+ * Infers the etcd peers from the store URL and a kubeconfig, because earlier versions did not save the member
+ * list.
+ */
 async function guessPeers({ address, server }: MachineRecord, home: MachineHome): Promise<Candidate[]> {
   const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'controllers')]);
   const addresses = new Set([...endpointsInUrl(server?.store ?? ''), ...servers].map(addressIn));
@@ -147,12 +157,17 @@ async function isListening(url: string): Promise<boolean> {
     .finally(() => socket.destroy());
 }
 
-/** A name beside etcd's data directory, such as `store.before-recovery-20260102T030405Z`. */
+/**
+ * Returns a timestamped path next to etcd's data directory, such as `store.before-recovery-20260102T030405Z`.
+ */
 export function besideStore({ home, clock }: OnMachine, label: string): string {
   return `${home.store}.${label}-${compactTimestamp(clock.now())}`;
 }
 
-/** The copy gets its name only when it is complete and on the disk. */
+/**
+ * Copies etcd's data directory and returns the copy's path. The copy is renamed into place only after it is
+ * complete and synced to disk.
+ */
 async function copyData(context: OnMachine): Promise<string> {
   const { store } = context.home;
   const [draft, copy] = [`${store}.partial-copy`, besideStore(context, 'before-recovery')];
@@ -172,7 +187,10 @@ async function copyData(context: OnMachine): Promise<string> {
   }
 }
 
-/** On the loopback interface only, so that no other server uses the data before it is ready. */
+/**
+ * Runs etcd once with `--force-new-cluster`. It listens only on loopback, so that no other server uses the
+ * data before it is ready.
+ */
 async function forceNewCluster(
   { name }: MachineRecord,
   { copy }: Recovery,
@@ -184,7 +202,7 @@ async function forceNewCluster(
   const logFile = join(home.logs, 'etcd.log');
   const { execa } = await import('execa');
   const log = openSync(logFile, 'a');
-  // It ends with this command, even if that is killed.
+  // `--pdeathsig` makes etcd exit with this command, even if the command is killed.
   const etcd = execa('setpriv', ['--pdeathsig', 'KILL', 'etcd', ...args], {
     stdio: outputTo(log),
     reject: false,
@@ -202,7 +220,7 @@ async function forceNewCluster(
       if (hasEnded || clock.monotonicMs() > deadlineMs)
         throw new ApiError(
           'ServiceUnavailable',
-          `etcd does not start as the only member: see ${logFile}. Its earlier data is in ${copy}`,
+          `etcd did not start as the only member; see ${logFile}. A copy of its previous data is in ${copy}`,
         );
       await sleep(clock, pollMs);
     }

@@ -1,4 +1,7 @@
-/** A node that somebody deleted or removed: its agent stays out until it is started anew, which these commands ask for. */
+/**
+ * Re-registers a node that was deleted or removed. Its agent does not register again until it restarts, so
+ * `gantry server` and `gantry join` restart it.
+ */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -10,7 +13,10 @@ import { agentPart } from './machine-parts.ts';
 
 const graceMs = 10_000;
 
-/** `before`: what ran when the command began. The supervisor starts the agent again. */
+/**
+ * Terminates the node agent if its Node no longer exists, so that the supervisor restarts it. `before` lists
+ * the components that were running when the command started.
+ */
 export async function bringBackNode(
   client: Pick<Client, 'get'>,
   machine: MachineRecord,

@@ -1,9 +1,9 @@
 /**
- * The etcd members as this server last saw them, saved beside etcd's data. etcd serves no clients when it starts
- * without a quorum, or after its removal, which is when the list is needed.
+ * Caches the etcd member list in a file in etcd's data directory. The list is needed exactly when etcd cannot
+ * serve it: after a start without a quorum, or after the member's removal.
  *
- * Invariant: once a server has learned that its member was removed, it never starts that member again. Otherwise two
- * removed members could form a second cluster as soon as the real one is out of their reach.
+ * Invariant: once a server knows that its member was removed, it never starts that member again. Otherwise
+ * two removed members could form a second cluster when they cannot reach the real one.
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -28,7 +28,10 @@ export const readSavedMembers = (home: MachineHome): Promise<SavedMembers | unde
 export const endpointsOf = (members: readonly KnownMember[]): string[] =>
   members.flatMap(({ endpoint }) => endpoint ?? []);
 
-/** Resolves with whether the local member responds and has a leader. A learner lists no members, so `others` are asked next. */
+/**
+ * Saves the current member list, and returns whether the local member responds and has a leader. A learner
+ * cannot list members, so the endpoints in `others` are the fallback.
+ */
 export function saveMembers(context: OnMachine, others: readonly string[] = []): Promise<boolean> {
   return withEtcd(context, [localEndpoint, ...others], async (etcd) => {
     const status = await statusAt(etcd, localEndpoint);
@@ -42,7 +45,10 @@ export function saveMembers(context: OnMachine, others: readonly string[] = []):
   });
 }
 
-/** Saves the members, or notes in machine.json that this one was removed. Resolves with true if it was. */
+/**
+ * Saves the member list, or records in machine.json that the local member was removed. Returns true if it was
+ * removed.
+ */
 export async function checkMembership(context: OnMachine): Promise<boolean> {
   const { home } = context;
   const machine = await readMachine(home);
@@ -57,7 +63,7 @@ export async function checkMembership(context: OnMachine): Promise<boolean> {
       : withEtcd(context, [endpoint], (etcd) => hasRemoved(etcd, { peer: id, own: saved.own.id })),
   );
   if (!(await Promise.all(answers)).includes(true)) return false;
-  // A command may have changed it while the peers were asked.
+  // Read machine.json again, because a command may have changed it while the peers were queried.
   const current = await readMachine(home);
   if (!current?.server?.member || (await readSavedMembers(home))?.own.id !== saved.own.id) return false;
   await writeJson(home.recordFile, {
@@ -67,7 +73,10 @@ export async function checkMembership(context: OnMachine): Promise<boolean> {
   return true;
 }
 
-/** Only a known peer that is up to date with a quorum is believed. */
+/**
+ * Returns whether a peer reports that this member was removed. Only a known peer that has a quorum is
+ * trusted.
+ */
 async function hasRemoved(
   etcd: EtcdEndpoints,
   { peer, own }: { peer: string; own: string },

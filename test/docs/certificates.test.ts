@@ -35,7 +35,7 @@ it('another address of the API server makes it a new certificate, and keeps all 
 it.each([
   [['prod'], 'usage: certificates.sh CLUSTER SERVER NODE=ADDRESS…'],
   [['prod', '10.0.0.10', 'n1'], "'n1' is not NODE=ADDRESS"],
-  [['prod', 'api server'], "'api server' is neither a name nor an address"],
+  [['prod', 'api server'], "'api server' is not a valid host name or IP address"],
 ])('what it cannot read makes no files: %j', async (args, message) => {
   const { stderr, exitCode } = await run(...args);
   expect([exitCode, stderr]).toEqual([1, `certificates.sh: ${message}`]);

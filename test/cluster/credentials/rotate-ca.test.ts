@@ -239,7 +239,7 @@ it('waits for a node that does not follow, names it, and continues when it does'
 });
 
 it('leaves out a skipped node, and begins again for a server that joined meanwhile', async () => {
-  await expect(rotateCa(context({ skip: ['n9'] }), {})).rejects.toThrow('no machine of that name');
+  await expect(rotateCa(context({ skip: ['n9'] }), {})).rejects.toThrow('no machine with that name');
   const skipping = context({ skip: ['n3'] });
   await rotateCa(skipping, {});
   const third = await addServer(4);

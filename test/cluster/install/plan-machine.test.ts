@@ -84,12 +84,12 @@ describe('a server', () => {
   it.each<[Partial<ServerFlags>, string]>([
     [
       { address: '10.0.0.99' },
-      '--address 10.0.0.99 is not of this machine, which has 10.0.0.10, 192.168.1.5',
+      '--address 10.0.0.99 is not an address of this machine, which has 10.0.0.10, 192.168.1.5',
     ],
     [{ address: 'alpha' }, '--address must be an IP address, or one of each family, not "alpha"'],
     [{ port: '70000' }, '--port must be a number from 1 to 65535, not "70000"'],
     [{ nodeName: 'a_b' }, '--node-name "a_b" must be lower case letters'],
-    [{ tlsSan: ['a b'] }, '--tls-san "a b" is neither a name nor an address'],
+    [{ tlsSan: ['a b'] }, '--tls-san "a b" is not a valid host name or IP address'],
     [{ name: 'Prod' }, '--name must be lower case letters'],
   ])('refuses %j, and names the flag', (flags, message) => {
     expect(() => plan(flags)).toThrow(message);

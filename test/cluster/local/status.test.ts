@@ -56,7 +56,7 @@ test('of a cluster that was not started here it says who leads, and whose lease 
   expect((await look()).text).toMatch(/^controllers +ok +led by m0$/m);
   await clock.advance(60_000);
   const { code, text } = await look();
-  expect(text).toMatch(/^controllers +NOT WORKING +led by m0, not heard for 60 s$/m);
+  expect(text).toMatch(/^controllers +NOT WORKING +led by m0, lease not renewed for 60 s$/m);
   expect(text).toMatch(/^nodes +NOT WORKING +0 of 1 ready/m);
   expect(code).toBe(1);
   await stop();
