@@ -1,4 +1,7 @@
-/** Rows of the command table: clusters on this machine, and this machine in a cluster on several. */
+/**
+ * Command table rows for local clusters, and for managing this machine as a member of a multi-machine
+ * cluster.
+ */
 import type { CommandRow } from './command.ts';
 import { type CommandFlag, filename } from './command-flags.ts';
 
@@ -16,11 +19,11 @@ const agent: CommandFlag = { flags: '--agent', description: 'run tasks on this m
 const apiServerFlags: readonly CommandFlag[] = [
   {
     flags: '--audit-policy-file <file>',
-    description: 'which requests the API server writes to its audit log: a Kubernetes audit Policy',
+    description: 'Kubernetes audit Policy file that selects the requests to record in the audit log',
   },
   {
     flags: '--apiserver-flag <flag>',
-    description: 'set a limit of the API server, such as namespace-storage-limit=2Gi; may be repeated',
+    description: 'set an API server limit, such as namespace-storage-limit=2Gi; may be repeated',
     repeatable: true,
   },
 ];
@@ -28,7 +31,7 @@ const apiServerFlags: readonly CommandFlag[] = [
 export const localClusterRows: readonly CommandRow[] = [
   {
     name: 'up',
-    summary: 'start a local cluster, or whatever part of it is not running',
+    summary: 'start a local cluster, or restart any of its components that are not running',
     flags: [
       {
         ...filename,
@@ -41,7 +44,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--sim <count>',
         description:
-          'number of simulated nodes, on which tasks only seem to run (then --nodes is 0 by default)',
+          'number of simulated nodes, which do not really run tasks; changes the default of --nodes to 0',
       },
       {
         flags: '--etcd [members]',
@@ -59,28 +62,27 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--scheduler <name=profile>',
         description:
-          "run another scheduler, or 'default-scheduler' with another profile (spread, ours.yaml); may be repeated",
+          "run an additional scheduler, or give 'default-scheduler' another profile (spread, ours.yaml); may be repeated",
         repeatable: true,
       },
       {
         flags: '--mount <directory>',
         description:
-          'show tasks without an image this directory where it is, to read, or as DIR:rw to write; may be repeated',
+          'mount this host directory at the same path in tasks without an image, read-only or, as DIR:rw, writable; may be repeated',
         repeatable: true,
       },
       {
         flags: '--controllers <names>',
         description:
-          'which controllers run: * for all, *,-deployment for all but that one, whose kind others look after',
+          'controllers to run: * for all, or *,-deployment to disable one so that an external controller can manage its kind',
       },
       {
         flags: '--mesos [port]',
-        description:
-          'serve schedulers that were written for Mesos, on this port of 127.0.0.1 (default 5050, or the next that is free)',
+        description: 'serve the Mesos API on this port of 127.0.0.1 (default 5050, or the next free port)',
       },
       {
         flags: '--monitoring',
-        description: 'run Prometheus and Alertmanager as jobs, with alerts for all of the cluster',
+        description: 'run Prometheus and Alertmanager as jobs, with alerting rules for the whole cluster',
       },
       ...apiServerFlags,
       {
@@ -95,7 +97,7 @@ export const localClusterRows: readonly CommandRow[] = [
   },
   {
     name: 'down',
-    summary: 'stop a local cluster and remove it; the data of its volumes is kept',
+    summary: 'stop and delete a local cluster, keeping the data of its volumes',
     flags: [
       { flags: '--keep-data', description: "keep the whole cluster for the next 'gantry up'" },
       { flags: '--delete-volumes', description: 'delete the data of its persistent volumes too' },
@@ -104,24 +106,24 @@ export const localClusterRows: readonly CommandRow[] = [
   },
   {
     name: 'status',
-    summary: 'show how a cluster is doing: who leads, what to see to; of a local one, its processes and logs',
+    summary: 'show cluster health, leaders and problems; for a local cluster, also its processes and logs',
     load: async () => (await import('./commands/local-cluster.ts')).status,
   },
   {
     name: 'store move',
     arguments: '<from> <to>',
-    summary: 'move all data of a cluster into another, empty store, while its API servers are stopped',
+    summary: "move a cluster's data to another, empty store; its API servers must be stopped",
     examples: "  gantry store move embedded:/var/lib/gantry 'etcd://10.0.0.10:2379,10.0.0.20:2379'",
     load: async () => (await import('./commands/local-cluster.ts')).storeMove,
   },
 ];
 
-/** Of a machine: what it runs, and where it keeps what. */
+/** Flags shared by `gantry server` and `gantry join` that configure this machine. */
 const machineFlags: readonly CommandFlag[] = [
   {
     flags: '--address <ip[,ip]>',
     description:
-      'where other machines reach this one (default: its address on the way out); with a comma, one of each IP family: then tasks and services have both',
+      'IP address at which other machines reach this one (default: its outbound address); give an IPv4 and an IPv6 address, comma-separated, for dual-stack',
   },
   { flags: '--node-name <name>', description: "name of this machine's node (default: the host name)" },
   driver,
@@ -130,51 +132,65 @@ const machineFlags: readonly CommandFlag[] = [
     description: 'pass a flag to the node agent, such as cpu-policy=static; may be repeated',
     repeatable: true,
   },
-  { flags: '--wait <duration>', description: 'how long to wait until all is ready', default: '60s' },
-  { flags: '--foreground', description: 'run until Ctrl-C, instead of in the background; tasks run on' },
+  {
+    flags: '--wait <duration>',
+    description: 'how long to wait for all components to be ready',
+    default: '60s',
+  },
+  { flags: '--foreground', description: 'run in the foreground until Ctrl-C; tasks keep running afterwards' },
 ];
 export const directoryFlags: readonly CommandFlag[] = [
   {
     flags: '--config-dir <dir>',
-    description: 'who this machine is: certificates, kubeconfigs',
+    description: "directory for this machine's certificates and kubeconfigs",
     default: '/etc/gantry',
   },
-  { flags: '--data-dir <dir>', description: 'store, images, volumes, logs', default: '/var/lib/gantry' },
-  { flags: '--run-dir <dir>', description: 'what does not outlive a reboot', default: '/run/gantry' },
+  {
+    flags: '--data-dir <dir>',
+    description: 'directory for the store, images, volumes and logs',
+    default: '/var/lib/gantry',
+  },
+  {
+    flags: '--run-dir <dir>',
+    description: 'directory for runtime state that does not survive a reboot',
+    default: '/run/gantry',
+  },
 ];
 
 export const machineRows: readonly CommandRow[] = [
   {
     name: 'server',
-    summary: 'make this machine the first of a cluster, or start whatever of it is not running',
+    summary:
+      'create a cluster with this machine as its first server, or restart any components that are not running',
     flags: [
       agent,
-      { flags: '--no-agent', description: 'run none' },
+      { flags: '--no-agent', description: 'do not run tasks on this machine' },
       { flags: '--port <number>', description: 'port of the API server (default 6443)' },
       {
         flags: '--tls-san <name>',
-        description: 'another name or address by which the API server is reached; may be repeated',
+        description: "additional host name or IP address for the API server's certificate; may be repeated",
         repeatable: true,
       },
       {
         flags: '--load-balancer-addresses <list>',
         description:
-          'which services of type LoadBalancer get one of, on the link of the machines: 192.168.1.200-192.168.1.250,2001:db8::100/120',
+          "addresses on the machines' local network to assign to LoadBalancer services, such as 192.168.1.200-192.168.1.250,2001:db8::100/120",
       },
       {
         flags: '--acme-directory <url>',
-        description: 'authority that signs for hosts of ways in (default: one of the cluster itself)',
+        description:
+          "directory URL of the ACME CA that issues ingress certificates (default: use the cluster's own CA)",
       },
-      { flags: '--acme-email <address>', description: 'where it writes to when something is wrong' },
-      { flags: '--acme-agree-to-terms', description: 'you have read its terms of service, and agree' },
+      { flags: '--acme-email <address>', description: 'contact email address for notices from the ACME CA' },
+      { flags: '--acme-agree-to-terms', description: "agree to the ACME CA's terms of service" },
       {
         flags: '--acme-ca-file <file>',
-        description: 'who signed its own certificate, if it is a private one',
+        description: 'CA certificate for verifying the ACME server, if it uses a private CA',
       },
       {
         flags: '--recover-quorum',
         description:
-          'after a majority of the servers is lost for good: continue with this one as the only etcd member',
+          'after permanently losing a majority of the servers, continue with this server as the only etcd member',
       },
       store,
       ...apiServerFlags,
@@ -187,20 +203,25 @@ export const machineRows: readonly CommandRow[] = [
   {
     name: 'join',
     arguments: '[address]',
-    summary: 'make this machine a node, or another server, of the cluster that has a server there',
+    summary:
+      'join this machine, as a node or an additional server, to the cluster whose server is at the address',
     flags: [
-      { flags: '--token <token>', description: "as 'gantry server' and 'gantry token create' print it" },
+      {
+        flags: '--token <token>',
+        description: "join token, as printed by 'gantry server' or 'gantry token create'",
+      },
       {
         flags: '--token-file <file>',
-        description: 'where it stands, or - for standard input: all users of a machine see its command lines',
+        description:
+          'file with the join token, or - for standard input; unlike --token, other local users cannot see it in the process list',
       },
       {
         flags: '--server',
-        description: "become a server too; 'gantry token create --server' makes the token",
+        description: "join as a server; requires a token from 'gantry token create --server'",
       },
       agent,
-      { flags: '--no-agent', description: 'run none, as a server' },
-      { flags: '--port <number>', description: 'of a server: port of the API server (default 6443)' },
+      { flags: '--no-agent', description: 'with --server, do not run tasks on this machine' },
+      { flags: '--port <number>', description: 'with --server, port of the API server (default 6443)' },
       ...apiServerFlags,
       ...machineFlags,
       ...directoryFlags,
@@ -210,17 +231,17 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'upgrade',
-    summary:
-      'have all machines of the cluster run another build of Gantry, one after the other; tasks run on',
+    summary: 'perform a rolling upgrade of all machines to another Gantry build while tasks keep running',
     flags: [
       {
         flags: '--to <path>',
         description:
-          'a checkout, an installed package, or an archive of one (default: the build of this command)',
+          'build to upgrade to: a checkout, an installed package or a package archive (default: the build running this command)',
       },
       {
         flags: '--at-once <count>',
-        description: 'nodes, after the first one; servers go one by one',
+        description:
+          'number of nodes to upgrade in parallel after the first; servers are upgraded one at a time',
         default: '1',
       },
       ...directoryFlags,
@@ -230,18 +251,25 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'leave',
-    summary: 'take this machine out of its cluster, and remove its certificates, store, images and logs',
+    summary: 'remove this machine from its cluster, and delete its certificates, store, images and logs',
     flags: [
-      { flags: '--timeout <duration>', description: 'how long its tasks may take to end', default: '40s' },
+      {
+        flags: '--timeout <duration>',
+        description: "how long to wait for this machine's tasks to terminate",
+        default: '40s',
+      },
       {
         flags: '--force',
         description: 'leave even if this is the only server, which deletes the store; volume data is kept',
       },
       {
         flags: '--keep-volumes',
-        description: 'leave even if it holds volume data, and keep that on its disk',
+        description: 'leave even if this machine holds volume data, and keep the data on disk',
       },
-      { flags: '--delete-volumes', description: 'leave even if it holds volume data, and delete that' },
+      {
+        flags: '--delete-volumes',
+        description: 'leave even if this machine holds volume data, and delete the data',
+      },
       ...directoryFlags,
     ],
     load: async () => (await import('./commands/machine.ts')).leave,

@@ -1,5 +1,6 @@
 /**
- * `gantry history`: what was changed of an object, when and by whom; `gantry undo` takes the last change back.
+ * `gantry history` lists the changes to an object with their time and author. `gantry undo` reverts the last
+ * change.
  */
 
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -29,7 +30,7 @@ export const history: CommandFunction = async (context, args) => {
   const session = await context.session();
   const objects = await namedObjects(args, session);
   const [located] = objects;
-  if (!located || objects.length > 1) throw new UsageError('name one object');
+  if (!located || objects.length > 1) throw new UsageError('specify exactly one object');
   const rows = [['REVISION', 'VERSION', 'AGE', 'BY', 'CHANGE']];
   let oldest: AnyObject | undefined;
   for await (const { object, next } of versionsOf(session.client, located)) {
@@ -42,10 +43,9 @@ export const history: CommandFunction = async (context, args) => {
       versionOf(oldest),
       '',
       '',
-      'nothing older is remembered',
+      'no older history is retained',
     ]);
-  if (rows.length === 1)
-    throw new ApiError('NotFound', `${nameOf(located)} is nowhere in what is remembered`);
+  if (rows.length === 1) throw new ApiError('NotFound', `no history found for ${nameOf(located)}`);
   io.out(printable(formatTable(rows), io));
   return exitCodes.ok;
 };
@@ -60,12 +60,15 @@ function changeRow(
   const ago = time === undefined ? '' : age(time, nowMs);
   if (!object) return [at, '', ago, by, 'deleted'];
   if (object.metadata.deletionTimestamp && before && !before.metadata.deletionTimestamp)
-    return [at, '', ago, by, 'deletion began'];
+    return [at, '', ago, by, 'deletion started'];
   const change = changeText(before, edit ? asMade(object, edit) : object);
   return [at, versionOf(object), ago, by, [change, ...(next ? endOf(object) : [])].join(', ')];
 }
 
-/** From what the object says itself, where the change is not on record. */
+/**
+ * Derives the author and time of a change from the object's own metadata, for changes that have no recorded
+ * edit.
+ */
 function editorOf(object: AnyObject | undefined, before: AnyObject | undefined): Editor {
   if (!object || object.metadata.deletionTimestamp) return { by: '' };
   const { manager = '', time = before ? undefined : object.metadata.creationTimestamp } =
@@ -77,30 +80,32 @@ function asMade(object: AnyObject, { labels = {}, annotations = {} }: Edit): Any
   return { ...object, metadata: { ...object.metadata, labels, annotations } };
 }
 
-/** Its spec's, which `undo --to` takes. */
+/** Returns the object's generation as a version such as `v3`, the form that `undo --to` accepts. */
 function versionOf({ metadata: { generation } }: AnyObject): string {
   return generation === undefined ? '' : `v${generation}`;
 }
 
-/** How it went with a version, as its conditions had it last. */
+/** Returns a note on how the rollout of this version ended, based on its last conditions. */
 function endOf(object: AnyObject): string[] {
   const { generation } = object.metadata;
   const { conditions = [], observedGeneration } = (object['status'] ?? {}) as {
     conditions?: Condition[];
     observedGeneration?: number;
   };
-  // It was replaced before anybody had judged it: they are those of the version before.
+  // The version was replaced before its controller observed it, so the conditions describe the previous
+  // version.
   if (observedGeneration && observedGeneration !== generation) return [];
   if (isConditionTrue(conditions, 'Failed')) return ['which failed'];
-  if (isConditionTrue(conditions, 'Stalled')) return ['which got stuck'];
+  if (isConditionTrue(conditions, 'Stalled')) return ['which stalled'];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'False')
-    ? ['which was not ready in the end']
+    ? ['which ended up not ready']
     : [];
 }
 
 /**
- * Who made `after` of `before`: the entry of managedFields that came with it, or else the latest. Gantry's own parts have
- * none: others only lose fields to them.
+ * Returns the managedFields entry of the write that changed `before` into `after`: the newly added entry, or
+ * else the latest. Gantry's own components record no entries, so their writes are detected by other managers
+ * losing fields.
  */
 function editOf(
   after: AnyObject,

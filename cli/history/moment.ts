@@ -1,5 +1,5 @@
 /**
- * Moments of the past as people say them, in the time of this machine: `6h` ago, `02:00`, `yesterday`, `monday 18:04`,
+ * Parses human-readable past times in the local time zone: `6h` (ago), `02:00`, `yesterday`, `monday 18:04`,
  * `2026-12-24 02:00`, or RFC 3339.
  */
 import { durationMs } from '../../lib/duration.ts';
@@ -7,7 +7,10 @@ import { UsageError } from '../../lib/usage-error.ts';
 
 const weekdays = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 
-/** Milliseconds since 1970. A time of day alone is the last one that has been. Throws UsageError. */
+/**
+ * Parses a time into milliseconds since the Unix epoch. A time of day without a date means its most recent
+ * occurrence. Throws UsageError if the text is invalid.
+ */
 export function parseMoment(text: string, flag: string, nowMs: number): number {
   const ms = /^\d+$/.test(text) ? undefined : durationMs(text);
   if (ms !== undefined) return nowMs - ms;
@@ -16,7 +19,7 @@ export function parseMoment(text: string, flag: string, nowMs: number): number {
   const found = dayMoment(text.trim().toLowerCase(), nowMs) ?? (isFull ? Date.parse(text) : Number.NaN);
   if (!Number.isNaN(found)) return found;
   throw new UsageError(
-    `${flag}: ${JSON.stringify(text)} is no moment such as 6h, 02:00, yesterday, "monday 18:04" or 2026-12-24T02:00:00Z`,
+    `${flag}: invalid time ${JSON.stringify(text)}; expected a value such as 6h, 02:00, yesterday, "monday 18:04" or 2026-12-24T02:00:00Z`,
   );
 }
 
@@ -31,7 +34,7 @@ function dayMoment(text: string, nowMs: number): number | undefined {
   return date.getTime();
 }
 
-/** Undefined: there is no such day. */
+/** Returns local midnight at the start of the named day, or undefined if the name is not recognized. */
 function startOf(day: string | undefined, nowMs: number): Date | undefined {
   const date = new Date(nowMs);
   date.setHours(0, 0, 0, 0);

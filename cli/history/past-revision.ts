@@ -1,6 +1,6 @@
 /**
- * A moment of the past as a revision of the store. Revisions have no times of their own; the leases that nodes and
- * controllers renew every few seconds tell what time it was.
+ * Converts a past time to a store revision. Revisions have no timestamps, so the time of a revision is read
+ * from the Leases that nodes and controllers renew every few seconds.
  */
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -9,12 +9,13 @@ import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { parseMoment } from './moment.ts';
 
-/** No store remembers its revisions for so long. */
+/** An upper bound on how long any store retains old revisions. */
 const longestMs = 3_600_000;
 
 /**
- * `1234` is a revision, all else a moment (moment.ts). What the store has forgotten is given as `@` and milliseconds since
- * 1970: by that, the server looks into the versions on record. Throws UsageError.
+ * Resolves a flag value to a revision. A plain number is already a revision; anything else is parsed as a
+ * time. If the store has compacted that time, returns `@<Unix milliseconds>`, which makes the server read
+ * from its recorded object history. Throws UsageError for an invalid or future time.
  */
 export async function pastRevision(
   text: string,
@@ -24,14 +25,15 @@ export async function pastRevision(
   if (/^\d+$/.test(text)) return text;
   const { client, clock } = context;
   const wantedMs = parseMoment(text, flag, clock.now());
-  if (wantedMs > clock.now()) throw new UsageError(`${flag}: ${text} is still to come`);
+  if (wantedMs > clock.now()) throw new UsageError(`${flag}: ${text} is in the future`);
   if (clock.now() - wantedMs > longestMs) return `@${Math.trunc(wantedMs)}`;
   const { metadata } = await client.list(Lease, { limit: 1 }).catch((error: unknown) => {
     if (!hasReason(error, 'Forbidden')) throw error;
-    const message = `${flag} ${text}: you may not list the leases of all namespaces, which tell what time it was; give a revision instead, from 'gantry history'`;
+    const message = `${flag} ${text}: converting a time to a revision requires permission to list leases in all namespaces; specify a revision from 'gantry history' instead`;
     throw new ApiError('Forbidden', message, {}, error);
   });
-  // Always: it was no later than wanted at `from`, and later at `to`.
+  // Binary search. Invariant: revision `from` is no later than the requested time, and revision `to` is
+  // later.
   let [from, to, isKnown] = [0, Number(metadata.resourceVersion), false];
   while (to - from > 1) {
     const middle = Math.floor((from + to) / 2);
@@ -43,7 +45,7 @@ export async function pastRevision(
   return `@${Math.trunc(wantedMs)}`;
 }
 
-/** Undefined: that revision is forgotten. */
+/** Returns the latest Lease renewal time at a revision, or undefined if the revision has been compacted. */
 async function timeAt(client: Client, revision: number): Promise<number | undefined> {
   try {
     const { items } = await client.list(Lease, {

@@ -1,4 +1,7 @@
-/** `gantry timeline`: what happened between two moments, in the whole cluster or to one object: changes, moves, failures. */
+/**
+ * `gantry timeline`: lists the changes, rescheduling and failures in a time range, for the cluster or for
+ * specific objects.
+ */
 
 import { clockText, dayText } from '../../lib/terminal/local-time.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -25,7 +28,7 @@ export const timeline: CommandFunction<TimelineOptions> = async (context, args, 
   const to = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
   if (from > to) throw new UsageError('--from is later than --to');
   const limit = Number(options.limit);
-  if (!Number.isInteger(limit) || limit < 1) throw new UsageError('--limit: want a number of lines');
+  if (!Number.isInteger(limit) || limit < 1) throw new UsageError('--limit: expected a positive integer');
   const query: TimelineQuery = {
     targets: args,
     namespace: options.allNamespaces ? undefined : session.namespace,
@@ -36,11 +39,13 @@ export const timeline: CommandFunction<TimelineOptions> = async (context, args, 
   };
   const { entries, total } = await queryTimeline(session, query, signal);
   if (total === 0) {
-    io.err('nothing is on record for that time\n');
+    io.err('No entries found in that time range.\n');
     return exitCodes.ok;
   }
   if (entries.length < total)
-    io.err(`the last ${entries.length} of ${total}; --limit shows more, a name or --warnings less\n`);
+    io.err(
+      `Showing the last ${entries.length} of ${total} entries; raise --limit, or filter by name or with --warnings.\n`,
+    );
   const isLong = new Date(from).toDateString() !== new Date(nowMs).toDateString();
   const rows = entries.map((entry) => [
     timeText(entry.time, isLong),

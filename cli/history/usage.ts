@@ -1,6 +1,6 @@
 /**
- * `gantry usage`: what queues, jobs or namespaces reserved and used over time, in hours of cores and GiB: of tasks that run, and of
- * those that ended within what the cluster's journal remembers.
+ * `gantry usage`: reports the core-hours and GiB-hours that queues, jobs or namespaces reserved and used. It
+ * counts running tasks, and finished tasks that are still in the cluster's journal.
  */
 
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
@@ -26,7 +26,10 @@ export interface UsageOptions {
   output?: string;
 }
 
-/** A task's time on its node, in milliseconds since 1970, and what it held: milli-CPU and bytes. */
+/**
+ * The interval during which a task ran on its node (Unix milliseconds), and its resources (milli-CPU and
+ * bytes).
+ */
 interface Stay extends Pick<JournalEntry, 'namespace' | 'job' | 'queue'> {
   startMs: number;
   endMs: number;
@@ -55,15 +58,15 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const { io, clock, signal } = context;
   const { by, output } = options;
   if (by !== 'day' && !Object.hasOwn(groups, by))
-    throw new UsageError('--by: want queue, job, namespace or day');
-  if (output !== undefined && output !== 'csv') throw new UsageError('-o: want csv');
+    throw new UsageError('--by: expected queue, job, namespace or day');
+  if (output !== undefined && output !== 'csv') throw new UsageError('-o: expected csv');
   const nowMs = clock.now();
   const session = await context.session();
   const fromMs = options.month ? startOfMonth(nowMs) : parseMoment(options.from, '--from', nowMs);
   const toMs = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
   const scope = options.allNamespaces ? {} : { namespace: session.namespace };
   const stays: Stay[] = [];
-  // Those that ended later were there, too.
+  // Read the journal up to now, because a task that finished after the range may have run during it.
   for await (const entry of journalOf(
     session.client,
     { from: fromMs, kind: names.Task.kind, ...scope },
@@ -121,7 +124,10 @@ function stayOfRunning(task: Task, nowMs: number): Stay[] {
   ];
 }
 
-/** What of it lies in the time that is asked for; by day, a part for each. */
+/**
+ * Clips a task's run interval to the requested range and yields it with its group. With `--by day`, yields
+ * one interval per day.
+ */
 function* partsOf(
   stay: Stay,
   { by, fromMs, toMs }: { by: string; fromMs: number; toMs: number },

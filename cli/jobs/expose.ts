@@ -1,4 +1,4 @@
-/** `gantry expose`: makes a workload reachable from outside by HTTP, under the name of a host. */
+/** `gantry expose`: makes a workload reachable over HTTP from outside the cluster, at a host name. */
 import {
   acmeRecord,
   automatic,
@@ -19,14 +19,14 @@ const fieldManager = 'gantry';
 
 export const expose: CommandFunction<Partial<ExposeOptions>> = async (context, args, options) => {
   const { host } = options;
-  if (!host) throw new UsageError('say under which name: --host shop.example');
+  if (!host) throw new UsageError('--host is required, for example --host shop.example');
   const session = await context.session();
   return eachReported(context, await namedObjects(args, session), async (target) => {
     for (const done of await exposeOne(session, target, { ...options, host })) context.io.out(`${done}\n`);
   });
 };
 
-/** What was done, a line each. */
+/** Creates the Service if needed and creates or updates the Ingress. Returns the lines to print. */
 async function exposeOne(
   { client }: Session,
   { resource, key }: Located,
@@ -65,7 +65,10 @@ async function exposeOne(
   return isOwn ? [...done, await whoSigns(name, client)] : done;
 }
 
-/** Somebody may have had a Secret of this name before the word meant anything. */
+/**
+ * Returns whether the Secret exists. A Secret named "auto" may predate `--tls auto`, and then takes
+ * precedence.
+ */
 async function isSecret(key: ObjectKey, client: Client): Promise<boolean> {
   const found = await client.get(Secret, key).catch((error: unknown) => {
     if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
@@ -75,14 +78,14 @@ async function isSecret(key: ObjectKey, client: Client): Promise<boolean> {
 }
 
 async function whoSigns(ingress: string, client: Client): Promise<string> {
-  const progress = `"gantry describe ingress ${ingress}" says how far its certificate is`;
+  const progress = `run "gantry describe ingress ${ingress}" to see the status of its certificate`;
   try {
     const { data = {} } = await client.get(ConfigMap, acmeRecord);
-    return `${progress}, which ${data['directory']} signs`;
+    return `${progress}, which is issued by ${data['directory']}`;
   } catch (error) {
-    // Who may not read it is told by the Ingress.
+    // A user who may not read the ACME ConfigMap can still get the details from the Ingress.
     if (hasReason(error, 'Forbidden')) return progress;
     if (!hasReason(error, 'NotFound')) throw error;
-    return `${progress}; the cluster's own authority signs, which clients trust by what "gantry certificate root" prints`;
+    return `${progress}; it is issued by the cluster's ingress CA, so clients must trust the output of "gantry certificate root"`;
   }
 }

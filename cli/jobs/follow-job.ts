@@ -1,6 +1,6 @@
 /**
- * Prints the progress of a rollout: `rollout status`, `apply --wait`. The stream is imported on first use, so that
- * `gantry apply` without `--wait` does not load RxJS.
+ * Prints the progress of a rollout for `rollout status` and `apply --wait`. The update stream is imported
+ * lazily, so that `gantry apply` without `--wait` does not load RxJS.
  */
 import type { Client } from '../../client/client.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -9,7 +9,10 @@ import type { CommandContext } from '../command.ts';
 
 type FollowContext = Pick<CommandContext, 'io' | 'clock' | 'signal'>;
 
-/** Throws ApiError NotFound, Conflict if the job is stuck, or Timeout after `timeoutMs`. */
+/**
+ * Prints a Job's rollout progress until it completes. Throws ApiError NotFound if the Job does not exist,
+ * Conflict if it is stuck, or Timeout after `timeoutMs`.
+ */
 export async function followJob(context: FollowContext, client: Client, job: JobRollout): Promise<void> {
   const { jobRollout } = await import('../../operations/watch/rollout-updates.ts');
   return follow(context, client, jobRollout({ ...context, client }, job));

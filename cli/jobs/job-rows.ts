@@ -1,10 +1,10 @@
-/** The commands that jobs have to themselves. */
+/** Command table rows for jobs and workloads: scale, expose, trigger, rollout and set. */
 import type { CommandRow } from '../command.ts';
 import { all, type CommandFlag, dryRun, selector } from '../command-flags.ts';
 
 const container: CommandFlag = {
   flags: '-c, --container <name>',
-  description: 'only this container (default: all)',
+  description: 'container to change (default: all)',
 };
 
 export const jobRows: readonly CommandRow[] = [
@@ -14,7 +14,10 @@ export const jobRows: readonly CommandRow[] = [
     summary: 'set the number of replicas of a job',
     flags: [
       { flags: '--replicas <count>', description: 'new number of replicas' },
-      { flags: '--current-replicas <count>', description: 'scale only if this is the current number' },
+      {
+        flags: '--current-replicas <count>',
+        description: 'scale only if the current number of replicas equals this value',
+      },
     ],
     examples: '  gantry scale job web --replicas 5',
     load: async () => (await import('./scale.ts')).scale,
@@ -22,17 +25,21 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'expose',
     arguments: '[type-or-name...]',
-    summary: 'make a job, workload or service reachable from outside by HTTP, under the name of a host',
+    summary: 'expose a job, workload or service over HTTP at a host name, using an Ingress',
     flags: [
-      { flags: '--host <name>', description: 'such as shop.example; *.example for all names below it' },
-      { flags: '--path <path>', description: 'only what is below this path', default: '/' },
+      {
+        flags: '--host <name>',
+        description: 'host name, such as shop.example, or a wildcard such as *.example',
+      },
+      { flags: '--path <path>', description: 'URL path prefix to route', default: '/' },
       {
         flags: '--port <port>',
-        description: 'where its tasks listen: a name or a number (default: their first port)',
+        description: 'name or number of the port that the tasks listen on (default: their first port)',
       },
       {
         flags: '--tls <secret>',
-        description: 'Secret with the certificate of the host; auto: one that comes and is renewed by itself',
+        description:
+          'Secret with the TLS certificate for the host, or "auto" to issue and renew one automatically',
       },
     ],
     examples:
@@ -42,59 +49,64 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'trigger',
     arguments: '[type-or-name...]',
-    summary: 'start a job of a cron job now',
+    summary: 'create a job from a cron job immediately',
     examples: '  gantry trigger cronjob/report',
     load: async () => (await import('./trigger.ts')).trigger,
   },
   {
     name: 'rollout status',
     arguments: '[type-or-name...]',
-    summary: 'follow jobs or workloads until they are up to date, or over; says what holds them up',
-    flags: [{ flags: '--timeout <duration>', description: 'how long to wait (default: for ever)' }],
+    summary: 'watch the rollout of jobs or workloads until it completes, and show what blocks it',
+    flags: [{ flags: '--timeout <duration>', description: 'maximum time to wait (default: no limit)' }],
     examples: '  gantry rollout status job/web --timeout 5m\n  gantry rollout status deploy/web',
     load: async () => (await import('./rollout.ts')).rolloutStatus,
   },
   {
     name: 'rollout restart',
     arguments: '[type-or-name...]',
-    summary: 'replace the tasks of jobs or workloads by new ones, as an update would',
+    summary: 'restart jobs or workloads by replacing their tasks in a rolling update',
     examples: '  gantry rollout restart job/web',
     load: async () => (await import('./rollout.ts')).rolloutRestart,
   },
   {
     name: 'rollout history',
     arguments: '[type-or-name...]',
-    summary: 'list the versions of a Deployment, StatefulSet or DaemonSet, or the changes of a job',
-    flags: [{ flags: '--revision <number>', description: 'show the template of this version' }],
+    summary: 'list the revisions of a Deployment, StatefulSet or DaemonSet, or the changes to a job',
+    flags: [{ flags: '--revision <number>', description: 'show the template of this revision' }],
     examples: '  gantry rollout history deploy/web --revision 3',
     load: async () => (await import('./rollout-history.ts')).rolloutHistory,
   },
   {
     name: 'rollout undo',
     arguments: '[type-or-name...]',
-    summary: 'go back to the version before, or to another one',
-    flags: [{ flags: '--to-revision <number>', description: 'which version; see gantry rollout history' }],
+    summary: 'roll back to the previous revision, or to a specified one',
+    flags: [
+      {
+        flags: '--to-revision <number>',
+        description: 'revision to roll back to; see gantry rollout history',
+      },
+    ],
     examples: '  gantry rollout undo deploy/web\n  gantry rollout undo deploy/web --to-revision 3',
     load: async () => (await import('./rollout-history.ts')).rolloutUndo,
   },
   {
     name: 'rollout pause',
     arguments: '[type-or-name...]',
-    summary: 'let changes of Deployments wait',
+    summary: 'pause the rollout of Deployments',
     examples: '  gantry rollout pause deploy/web',
     load: async () => (await import('./rollout.ts')).rolloutPause,
   },
   {
     name: 'rollout resume',
     arguments: '[type-or-name...]',
-    summary: 'let the changes of paused Deployments begin',
+    summary: 'resume the rollout of paused Deployments',
     examples: '  gantry rollout resume deploy/web',
     load: async () => (await import('./rollout.ts')).rolloutResume,
   },
   {
     name: 'rollout promote',
     arguments: '[type-or-name...]',
-    summary: 'let updates go on that have only changed their canaries so far',
+    summary: 'promote canaries, so that the update continues to the remaining tasks',
     examples: '  gantry rollout promote job/web',
     load: async () => (await import('./rollout.ts')).rolloutPromote,
   },
@@ -109,7 +121,7 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'set env',
     arguments: '[type-name-and-variables...]',
-    summary: 'set variables of containers (NAME=VALUE) or remove them (NAME-)',
+    summary: 'set (NAME=VALUE) or remove (NAME-) environment variables of containers',
     flags: [container, selector, all, dryRun],
     examples: '  gantry set env job/web LOG_LEVEL=debug TRACE-',
     load: async () => (await import('./set.ts')).setEnv,
@@ -117,10 +129,10 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'set resources',
     arguments: '[type-or-name...]',
-    summary: 'set what containers request, and what they may use at most',
+    summary: 'set the resource requests and limits of containers',
     flags: [
-      { flags: '--requests <amounts>', description: 'such as cpu=100m,memory=64Mi' },
-      { flags: '--limits <amounts>', description: 'such as memory=128Mi' },
+      { flags: '--requests <amounts>', description: 'resource requests, such as cpu=100m,memory=64Mi' },
+      { flags: '--limits <amounts>', description: 'resource limits, such as memory=128Mi' },
       container,
       selector,
       all,

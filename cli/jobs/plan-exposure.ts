@@ -1,4 +1,7 @@
-/** What `gantry expose` makes: the Service of a workload, where none leads to its tasks, and the rule of an Ingress. Pure. */
+/**
+ * Computes the objects that `gantry expose` writes: a Service, if none selects the workload's tasks, and an
+ * Ingress rule. Has no side effects.
+ */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Ingress, Service } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -28,10 +31,14 @@ interface Workload {
 type Spec<T extends { spec?: unknown }> = NonNullable<T['spec']>;
 type ServiceSpec = Pick<Service['spec'], 'ports' | 'selector'>;
 
-/** The Service to be made; throws UsageError when nobody says on which port the tasks listen. */
+/**
+ * Returns the spec of a new Service for the workload. Throws UsageError if neither the containers nor --port
+ * specify a port.
+ */
 export function serviceFor(workload: AnyObject, { port }: ExposeOptions): ServiceSpec {
   const { selector, template } = workload.spec as Workload;
-  if (!template) throw new UsageError(`${workload.kind} ${workload.metadata.name} has no tasks of its own`);
+  if (!template)
+    throw new UsageError(`cannot expose ${workload.kind} ${workload.metadata.name}: it has no task template`);
   const ports = containerPorts(workload);
   const found = ports.find((each) => port === undefined || isCalled(each, port));
   const number = found?.containerPort ?? (/^\d{1,5}$/.test(port ?? '') ? Number(port) : undefined);
@@ -39,8 +46,8 @@ export function serviceFor(workload: AnyObject, { port }: ExposeOptions): Servic
     const known = ports.map(({ name, containerPort }) => name ?? containerPort).join(', ');
     throw new UsageError(
       port === undefined
-        ? 'its containers name no port: say on which one they listen with --port'
-        : `--port ${port}: its containers have ${known || 'no ports'}`,
+        ? 'the containers declare no ports; specify the port that they listen on with --port'
+        : `--port ${port}: no such port; the containers declare ${known || 'no ports'}`,
     );
   }
   const labels = selector?.matchLabels ?? { [jobNameLabel]: workload.metadata.name };
@@ -56,7 +63,7 @@ function isCalled({ name, containerPort }: ContainerPort, port: string): boolean
   return port === name || port === String(containerPort);
 }
 
-/** The Service that leads to the tasks already: that of the same name first. */
+/** Returns an existing Service that selects the workload's tasks, preferring one with the workload's name. */
 export function serviceOf(workload: AnyObject, services: readonly Service[]): Service | undefined {
   const { selector, template } = workload.spec as Workload;
   const labels = {
@@ -72,11 +79,14 @@ export function serviceOf(workload: AnyObject, services: readonly Service[]): Se
 
 interface Target {
   service: { metadata: { name: string }; spec: ServiceSpec };
-  /** Whose tasks are behind the service. */
+  /** The workload whose tasks the Service selects. */
   workload: AnyObject;
 }
 
-/** By its own name or number, or by what the containers call the port that it leads to. */
+/**
+ * Returns the Service port that matches --port, by the Service port's name or number, or by those of its
+ * target container port.
+ */
 function portOf({ service: { metadata, spec }, workload }: Target, wanted: string | undefined): number {
   const ports = spec.ports ?? [];
   if (ports.length === 0) throw new UsageError(`Service ${metadata.name} has no ports`);
@@ -89,10 +99,13 @@ function portOf({ service: { metadata, spec }, workload }: Target, wanted: strin
         ports.find(({ port, targetPort = port }) => targets.includes(String(targetPort))));
   if (chosen) return chosen.port;
   const known = ports.map(({ name, port }) => name ?? port).join(', ');
-  throw new UsageError(`--port ${wanted}: Service ${metadata.name} has ${known}`);
+  throw new UsageError(`--port ${wanted}: no such port; Service ${metadata.name} has ${known}`);
 }
 
-/** `known` with the rule in it; a rule for the same host and path is replaced, and so is the certificate of the host. */
+/**
+ * Returns the existing Ingress spec (`known`) with the new rule added. It replaces any rule for the same host
+ * and path and, with --tls, the host's TLS entry.
+ */
 export function ingressSpec(
   known: Ingress['spec'],
   target: Target,
@@ -118,14 +131,20 @@ export function ingressSpec(
   };
 }
 
-/** Where the certificate of a host is kept that comes by itself: one for each, so that none waits for another. */
+/**
+ * Returns the name of the Secret for a host's automatically issued certificate. Each host has its own Secret,
+ * so that issuing one certificate does not block another.
+ */
 export function automaticSecret(host: string): string {
   return `${host.toLowerCase().replace(/^\*\.(.*)/, '$1-any')}-tls`;
 }
 
 type Tls = NonNullable<Spec<Ingress>['tls']>[number];
 
-/** One without hosts is for all that its certificate names. */
+/**
+ * Removes a host from a TLS entry. Drops the entry if no hosts remain, because an entry without hosts applies
+ * to every name in its certificate.
+ */
 function withoutHost(tls: Tls, host: string): Tls[] {
   const { hosts = [] } = tls;
   if (!hosts.includes(host)) return [tls];

@@ -1,4 +1,7 @@
-/** `gantry plan resize`: which jobs ask for more or less than their work needs, and what a change would free. */
+/**
+ * `gantry plan resize`: lists the jobs that request more or less than they need, and the capacity that
+ * resizing them would free.
+ */
 import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { Job, Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -47,7 +50,10 @@ export async function planResize(context: CommandContext, options: PlanResizeOpt
   return 0;
 }
 
-/** Named as a job, or as the workload it was made for. Throws ApiError NotFound. */
+/**
+ * Returns the Jobs selected by their own name or by that of their owning workload, or all Jobs if no names
+ * are given. Throws ApiError NotFound for an unknown name.
+ */
 async function chosenJobs(session: Session, { names, allNamespaces }: PlanResizeOptions): Promise<Job[]> {
   const { client, discovery, namespace } = session;
   const { items } = await client.list(Job, allNamespaces ? {} : { namespace });
@@ -62,7 +68,7 @@ async function chosenJobs(session: Session, { names, allNamespaces }: PlanResize
       return isOwn || workloadName(job) === `${kind ?? 'job'}/${name}`;
     });
     if (found.length === 0)
-      throw new ApiError('NotFound', `there is no job ${JSON.stringify(text)} in this namespace`);
+      throw new ApiError('NotFound', `job ${JSON.stringify(text)} not found in this namespace`);
     for (const job of found) chosen.add(job);
   }
   return [...chosen];
@@ -102,25 +108,28 @@ interface Findings {
 function summaryOf({ gains, cell, jobs, unmeasured }: Findings): string {
   const fitting = jobs.filter((job) => isWorking(job) && isMeasured(job)).length - gains.length;
   const lines = [
-    ...(gains.length > 0 ? [`\nTogether that ${totalText(totalOf(gains), cell)}.`] : []),
+    ...(gains.length > 0 ? [`\nIn total, resizing ${totalText(totalOf(gains), cell)}.`] : []),
     ...jobs
       .filter((job) => isWorking(job) && scaledBy(job).length > 0)
       .map(
         (job) =>
-          `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')}: the number of its tasks follows the use.`,
+          `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')} requests, which its horizontal autoscaling is based on.`,
       ),
     ...(fitting > 0 ? [`${counted(fitting)} the right size.`] : []),
-    ...(unmeasured.length > 0 ? [`Nothing is known yet of ${unmeasured.map(workloadName).join(', ')}.`] : []),
+    ...(unmeasured.length > 0 ? [`No usage data yet for ${unmeasured.map(workloadName).join(', ')}.`] : []),
   ];
-  return lines.length === 0 ? 'No jobs have tasks here.\n' : `${lines.join('\n')}\n`;
+  return lines.length === 0 ? 'No jobs with tasks found.\n' : `${lines.join('\n')}\n`;
 }
 
-/** `frees 1180m of cpu (12% of the cell) and takes 32Mi of memory (0% of the cell)`. */
+/**
+ * Formats the total, such as `frees 1180m of cpu (12% of the cluster) and takes 32Mi of memory (0% of the
+ * cluster)`.
+ */
 function totalText(total: ResourceAmounts, cell: ResourceAmounts): string {
   const verbOf = (name: string): string => ((total[name] ?? 0) < 0 ? 'takes' : 'frees');
   const [cpu, memory] = ['cpu', 'memory'].map((name) => {
     const amount = Math.abs(total[name] ?? 0);
-    const share = cell[name] ? ` (${Math.round((100 * amount) / cell[name])}% of the cell)` : '';
+    const share = cell[name] ? ` (${Math.round((100 * amount) / cell[name])}% of the cluster)` : '';
     return `${amountText(name, amount)} of ${name}${share}`;
   });
   const then = verbOf('cpu') === verbOf('memory') ? '' : `${verbOf('memory')} `;
@@ -133,7 +142,7 @@ function freedText(frees: ResourceAmounts): string {
   return `${amountText('cpu', frees['cpu'])}, ${amountText('memory', frees['memory'])}`;
 }
 
-/** `-250m`, `640Mi`. */
+/** Formats a signed resource amount, such as `-250m` or `640Mi`. */
 function amountText(resource: string, amount = 0): string {
   if (resource === 'memory') return amount < 0 ? `-${formatMebibytes(-amount)}` : formatMebibytes(amount);
   return formatAmount(resource, amount);

@@ -1,4 +1,7 @@
-/** What jobs request, what their work needs by their recommendations, and what a change would free. Pure. */
+/**
+ * Compares the resource requests of jobs with their recommendations, and computes the capacity that resizing
+ * would free. Has no side effects.
+ */
 
 import { sizedResources, sizedSpec, withSizes } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -9,22 +12,28 @@ import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/met
 
 export interface Gain {
   job: Job;
-  /** `deployment/web`: what people know it by. */
+  /** The name that users know the workload by, such as `deployment/web`. */
   name: string;
   tasks: number;
-  /** Of one task. */
+  /** The current requests of one task. */
   requests: ResourceAmounts;
   target: ResourceAmounts;
-  /** By all its tasks; less than nothing where they request too little. */
+  /**
+   * The resources that resizing would free across all of the job's tasks. Negative if the tasks request too
+   * little.
+   */
   frees: ResourceAmounts;
-  /** `frees` as a part of the cell, cpu and memory added up. */
+  /** `frees` as a fraction of cluster capacity, summed over CPU and memory. */
   share: number;
 }
 
-/** Less is no reason for a change. */
+/** The minimum relative difference between a request and its recommendation that justifies a resize. */
 const leastChange = 0.1;
 
-/** Highest gain first; jobs that fit, or of which too little is known, are left out. */
+/**
+ * Returns the possible savings per job, largest first. Omits jobs that are correctly sized or have no
+ * recommendation yet.
+ */
 export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Gain[] {
   return jobs
     .filter(isMeasured)
@@ -38,13 +47,19 @@ export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Gain[]
 
 export const isMeasured = ({ status }: Job): boolean => status.recommendation !== undefined;
 
-/** Resources whose use sets the number of its tasks: smaller requests would make more tasks, and free nothing. */
+/**
+ * Returns the resources that the job autoscales on. Lowering their requests would only add tasks and free
+ * nothing.
+ */
 export const scaledBy = ({ status }: Job): readonly string[] => status.recommendation?.scaledBy ?? [];
 
-/** Whether it has tasks to speak of. */
+/** Returns whether the job is unfinished and has at least one task. */
 export const isWorking = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
 
-/** The workload of Kubernetes or the cron job it was made for, otherwise itself. */
+/**
+ * Returns TYPE/NAME of the Kubernetes workload or CronJob that owns the job, or of the job itself if it has
+ * no owner.
+ */
 export function workloadName(job: Job): string {
   const owner = controllerOf(job);
   return owner ? `${owner.kind.toLowerCase()}/${owner.name}` : `job/${job.metadata.name}`;

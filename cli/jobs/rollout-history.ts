@@ -1,6 +1,7 @@
 /**
- * `gantry rollout history` and `undo`: the versions that workloads of Kubernetes have had. Those of a Deployment are its
- * ReplicaSets, those of others ControllerRevisions. Jobs have `gantry history`.
+ * `gantry rollout history` and `undo`: list and roll back the revisions of Kubernetes workloads. A
+ * Deployment's revisions are its ReplicaSets; other workloads use ControllerRevisions. Jobs are delegated to
+ * `gantry history` and `gantry undo`.
  */
 
 import { changeCauseAnnotation } from '../../api/kinds/workloads/versions.ts';
@@ -22,7 +23,7 @@ export const rolloutHistory: CommandFunction<{ revision?: string }> = async (con
   const session = await context.session();
   const objects = await rollingNamed(args, session);
   if (objects.some(isJob)) {
-    if (options.revision !== undefined) throw new UsageError('jobs have no numbered versions');
+    if (options.revision !== undefined) throw new UsageError('--revision is not supported for jobs');
     return history(context, args, options as never);
   }
   const { io, clock } = context;
@@ -47,12 +48,13 @@ export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (cont
   const session = await context.session();
   const objects = await rollingNamed(args, session);
   if (objects.every(isJob)) return undo(context, args, options);
-  if (objects.some(isJob)) throw new UsageError('take back jobs and other workloads one after the other');
+  if (objects.some(isJob))
+    throw new UsageError('jobs and other workloads must be rolled back in separate commands');
   return eachReported(context, objects, async (located) => {
     const { revision, changed } = await rollBack(session.client, located, options.toRevision);
     const done = changed
-      ? `changed back to revision ${revision}`
-      : `is at revision ${revision}: nothing to take back`;
+      ? `rolled back to revision ${revision}`
+      : `is already at revision ${revision}; nothing to roll back`;
     context.io.out(`${nameOf(located)} ${done}\n`);
   });
 };

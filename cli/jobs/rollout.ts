@@ -1,4 +1,7 @@
-/** `gantry rollout`: follows jobs and workloads of Kubernetes until they are up to date, and has their tasks made anew. */
+/**
+ * `gantry rollout`: watches, restarts, pauses, resumes and promotes the rollouts of jobs and Kubernetes
+ * workloads.
+ */
 
 import { Deployment, type Resource } from '../../api/kinds/resources.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
@@ -59,7 +62,9 @@ async function setPaused(context: CommandContext, args: string[], paused: boolea
   const located = await rollingNamed(args, session);
   const other = located.find(({ resource }) => resource.kind !== Deployment.kind);
   if (other) {
-    const hint = isJob(other) ? ': with spec.update.canary, an update waits for gantry rollout promote' : '';
+    const hint = isJob(other)
+      ? '; to pause the update of a job until gantry rollout promote, set spec.update.canary'
+      : '';
     throw new UsageError(`only Deployments can be paused, not ${other.resource.plural}${hint}`);
   }
   return eachReported(context, located, async ({ resource, key }) => {
@@ -80,15 +85,21 @@ export const rolloutPromote: CommandFunction = async (context, args) => {
 async function jobsNamed(args: readonly string[], session: Session): Promise<ObjectKey[]> {
   const objects = await namedObjects(args, session);
   const other = objects.find((located) => !isJob(located));
-  if (other) throw new UsageError(`${other.resource.plural} have no canaries: name jobs, as in job/web`);
+  if (other)
+    throw new UsageError(`${other.resource.plural} do not support canaries; specify a job, such as job/web`);
   return objects.map(({ key }) => key);
 }
 
-/** Jobs, and what of Kubernetes is updated step by step. Throws UsageError for anything else. */
+/**
+ * Resolves the arguments to Jobs and Kubernetes workloads that support rolling updates. Throws UsageError for
+ * any other kind.
+ */
 export async function rollingNamed(args: readonly string[], session: Session): Promise<Located[]> {
   const objects = await namedObjects(args, session);
   const other = objects.find((located) => !hasRollout(located));
   if (other)
-    throw new UsageError(`${other.resource.plural} have no rollout: name jobs, as in job/web, or deploy/web`);
+    throw new UsageError(
+      `${other.resource.plural} do not support rollouts; specify a job or workload, such as job/web or deploy/web`,
+    );
   return objects;
 }

@@ -1,4 +1,4 @@
-/** `gantry scale`: sets how many tasks a job keeps alive, through the scale subresource. */
+/** `gantry scale`: sets a job's number of replicas through the scale subresource. */
 
 import { UsageError } from '../../lib/usage-error.ts';
 import { scaleObject } from '../../operations/jobs/scale.ts';
@@ -14,7 +14,7 @@ export interface ScaleOptions {
 
 export const scale: CommandFunction<ScaleOptions> = async (context, args, options) => {
   const replicas = count(options.replicas, '--replicas');
-  if (replicas === undefined) throw new UsageError('say how many: --replicas N');
+  if (replicas === undefined) throw new UsageError('--replicas is required');
   const current = count(options.currentReplicas, '--current-replicas');
   const session = await context.session();
   return eachReported(context, await namedObjects(args, session), async (target) => {
@@ -25,6 +25,6 @@ export const scale: CommandFunction<ScaleOptions> = async (context, args, option
 
 function count(text: string | undefined, flag: string): number | undefined {
   if (text === undefined || text === '-1') return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw new UsageError(`${flag}: want a whole number, 0 or more`);
+  if (!/^\d{1,9}$/.test(text)) throw new UsageError(`${flag}: expected a non-negative integer`);
   return Number(text);
 }

@@ -1,6 +1,6 @@
 /**
- * `gantry set image|env|resources`: changes containers by their name, wherever a kind has them: in a job's template, in that
- * of a cron job, in the steps of a workflow.
+ * `gantry set image|env|resources`: updates containers by name, wherever they appear in the spec: in the
+ * template of a Job or CronJob, or in the steps of a Workflow.
  */
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -34,7 +34,8 @@ const maxTries = 5;
 export const setImage: CommandFunction<SetOptions> = (context, args, options) => {
   const { words, changes } = splitChanges(args);
   const images = Object.entries(changes).filter((change): change is [string, string] => Boolean(change[1]));
-  if (images.length === 0) throw new UsageError('say which image: CONTAINER=IMAGE, or *=IMAGE for all');
+  if (images.length === 0)
+    throw new UsageError('specify an image: CONTAINER=IMAGE, or *=IMAGE for all containers');
   return changeContainers(context, words, {
     ...options,
     what: 'image',
@@ -48,7 +49,7 @@ export const setImage: CommandFunction<SetOptions> = (context, args, options) =>
 export const setEnv: CommandFunction<SetOptions> = (context, args, options) => {
   const { words, changes } = splitChanges(args);
   if (Object.keys(changes).length === 0)
-    throw new UsageError('say which variables: NAME=VALUE, or NAME- to remove');
+    throw new UsageError('specify the variables to change: NAME=VALUE to set, or NAME- to remove');
   return changeContainers(context, words, {
     ...options,
     what: 'env',
@@ -59,7 +60,10 @@ export const setEnv: CommandFunction<SetOptions> = (context, args, options) => {
   });
 };
 
-/** A variable keeps its place: others may refer to it. */
+/**
+ * Applies the changes to `env`. Existing variables keep their position, because later variables may refer to
+ * them.
+ */
 function withVariables(
   env: NonNullable<Container['env']>,
   changes: KeyChanges,
@@ -82,7 +86,7 @@ export const setResources: CommandFunction<SetOptions & { limits?: string; reque
 ) => {
   const { limits, requests } = options;
   if (limits === undefined && requests === undefined)
-    throw new UsageError('say how much: --requests cpu=100m,memory=64Mi, --limits memory=128Mi');
+    throw new UsageError('specify --requests or --limits, such as --requests cpu=100m,memory=64Mi');
   const amounts = { ...amountsOf('limits', limits), ...amountsOf('requests', requests) };
   return changeContainers(context, args, {
     ...options,
@@ -105,13 +109,13 @@ function amountsOf(
   if (text === undefined) return {};
   const pairs = text.split(',').map((pair) => pair.split('='));
   if (!pairs.every((pair) => pair.length === 2 && pair[0] && pair[1]))
-    throw new UsageError(`--${kind}: want amounts such as cpu=100m,memory=64Mi`);
+    throw new UsageError(`--${kind}: expected quantities such as cpu=100m,memory=64Mi`);
   return { [kind]: Object.fromEntries(pairs) };
 }
 
 interface ContainerChange extends SetOptions {
   what: string;
-  /** Writes into the containers. Throws when one that it names is not there. */
+  /** Modifies the containers in place. Throws if a named container does not exist. */
   change(containers: Container[]): void;
 }
 
@@ -131,7 +135,7 @@ async function changeContainers(
   });
 }
 
-/** Gives whether anything changed. Starts over when somebody else wrote the object meanwhile. */
+/** Updates one object and returns whether it changed. Retries on an update conflict. */
 async function changeOne(
   { client }: Session,
   { resource, key }: Located,
@@ -155,7 +159,7 @@ async function changeOne(
   }
 }
 
-/** At any depth; those of init containers, too. */
+/** Returns all containers and init containers in `value`, at any depth. */
 function containersIn(value: unknown): Container[] {
   if (Array.isArray(value)) return value.flatMap(containersIn);
   if (typeof value !== 'object' || value === null) return [];
@@ -164,13 +168,13 @@ function containersIn(value: unknown): Container[] {
   return Object.values(value).flatMap(containersIn);
 }
 
-/** All of them when no name, or `*`, is given. */
+/** Returns the containers with the given name, or all containers if the name is omitted or `*`. */
 function containersNamed(containers: readonly Container[], name = '*'): readonly Container[] {
   const found = name === '*' ? containers : containers.filter((container) => container.name === name);
   if (found.length > 0) return found;
   const names = [...new Set(containers.map((container) => container.name))];
   throw new ApiError(
     'NotFound',
-    `there is no container ${JSON.stringify(name)}: there is ${names.join(', ')}`,
+    `container ${JSON.stringify(name)} not found; available containers: ${names.join(', ')}`,
   );
 }

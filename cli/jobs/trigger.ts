@@ -1,4 +1,4 @@
-/** `gantry trigger`: starts a job of a cron job now, whatever its schedule says. */
+/** `gantry trigger`: creates a Job from a CronJob immediately, regardless of its schedule. */
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { CronJob, Job } from '../../api/kinds/resources.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -11,7 +11,8 @@ export const trigger: CommandFunction = async (context, args) => {
   const connected = await session();
   const { client } = connected;
   return eachReported(context, await namedObjects(args, connected), async ({ resource, key }) => {
-    if (resource.kind !== CronJob.kind) throw new UsageError(`${resource.plural} have no schedule`);
+    if (resource.kind !== CronJob.kind)
+      throw new UsageError(`only cron jobs can be triggered, not ${resource.plural}`);
     const { metadata, spec } = cronJobDraft(await client.get(CronJob, key), clock.now());
     const draft = { metadata: { ...metadata, generateName: `${key.name}-` }, spec };
     const job = await client.create(Job, draft, { fieldManager: 'gantry' });

@@ -1,7 +1,8 @@
 /**
- * `gantry kubeconfig USER`: a way in for a person. The key is made here; the cluster signs a certificate for it, which
- * whoever runs the command has to be allowed to approve. Without a name, it says only where the cluster is: whoever has it
- * logs in with `gantry login`.
+ * `gantry kubeconfig USER`: prints a kubeconfig with a client certificate for a user. The key is generated
+ * locally and the cluster signs the certificate; the caller needs permission to approve the
+ * CertificateSigningRequest. Without a user, the kubeconfig has only the cluster's address, for use with
+ * `gantry login`.
  */
 import { kubernetesSigners } from '../../api/kinds/certificates/signers.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
@@ -16,19 +17,22 @@ export interface KubeconfigOptions {
   expires?: string;
 }
 
-/** A signer gives no less. */
+/** The minimum certificate lifetime that signers accept. */
 const shortestSeconds = 600;
-/** More than the signer's clock is behind. */
+/**
+ * The tolerance for the signer's clock being behind, when checking whether the certificate's lifetime was
+ * shortened.
+ */
 const tolerableMs = 10 * 60_000;
 
 export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [user], options) => {
   const { io, clock, signal } = context;
   const { group: groups = [], expires = '30d' } = options;
   if (user === undefined) return printAddress(context, groups);
-  for (const [what, name] of [['the user', user], ...groups.map((group) => ['--group', group])] as const)
+  for (const [what, name] of [['user name', user], ...groups.map((group) => ['--group', group])] as const)
     if (!/^[\x21-\x7e]{1,64}$/.test(name ?? ''))
       throw new UsageError(
-        `${what}: ${JSON.stringify(name)} must be 1 to 64 letters, digits or signs, without spaces`,
+        `${what}: ${JSON.stringify(name)} must be 1 to 64 printable ASCII characters without spaces`,
       );
   const seconds = Math.floor(parseDuration(expires, '--expires') / 1000);
   if (seconds < shortestSeconds) throw new UsageError('--expires: must be 10m or more');
@@ -45,7 +49,7 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
       type: 'Approved',
       status: 'True',
       reason: 'GantryKubeconfig',
-      message: 'approved by who asked for it with gantry kubeconfig',
+      message: 'approved by the requester through gantry kubeconfig',
       lastUpdateTime: now,
       lastTransitionTime: now,
     };
@@ -65,7 +69,9 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
   );
   const { untilMs } = validityOf(readCertificate(certPem));
   if (untilMs + tolerableMs < clock.now() + seconds * 1000)
-    io.err(`The cluster gives certificates for less: this one ends ${timestamp(untilMs)}.\n`);
+    io.err(
+      `The cluster issued a shorter-lived certificate than requested; it expires at ${timestamp(untilMs)}.\n`,
+    );
   const config = { ...cluster, namespace, clientCertificate: certPem, clientKey: keyPem };
   const written = kubeconfigOf(`${user}@${new URL(cluster.server).hostname}`, config);
   io.out(toYaml(written));
@@ -73,7 +79,7 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
 };
 
 async function printAddress({ io, session }: CommandContext, groups: readonly string[]): Promise<number> {
-  if (groups.length > 0) throw new UsageError('--group: whose? Say the name of the user');
+  if (groups.length > 0) throw new UsageError('--group requires a user name');
   const [{ cluster, namespace }, { kubeconfigOf }, { toYaml }] = await Promise.all([
     session(),
     import('../../client/access/kubeconfig-file.ts'),

@@ -1,6 +1,7 @@
 /**
- * `gantry login` gets tokens of the cluster's OpenID Connect provider and has the kubeconfig's context use them;
- * `gantry credential` hands them to kubectl and every other client (an exec credential plugin), and renews them.
+ * `gantry login` obtains tokens from the cluster's OpenID Connect provider and configures the kubeconfig
+ * context to use them. `gantry credential` is the exec credential plugin that refreshes the tokens and passes
+ * them to kubectl and other clients.
  */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -29,7 +30,7 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
     import('../../client/http-client.ts'),
     import('../../client/access/kubeconfig-file.ts'),
   ]);
-  // As nobody: the login that the context has may be the one that is over.
+  // Connect anonymously, because the context's current credentials may have expired.
   const client = connect({ ...cluster, namespace });
   const providers = await providersOf(client);
   client.close();
@@ -43,10 +44,10 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
       io.out(`Logged in. Context ${contextName} in ${file} uses this login, with kubectl too.\n`);
       return 0;
     }
-  throw new ApiError('NotFound', 'there is no context in a kubeconfig that could use the login');
+  throw new ApiError('NotFound', 'no kubeconfig context found to store the login in');
 };
 
-/** What the API server tells, unless somebody knows better. */
+/** Chooses among the providers that the API server advertises. --issuer-url and --client-id override them. */
 function chosenProvider(
   known: readonly Provider[],
   { issuerUrl, clientId, caData }: ProviderOptions,
@@ -58,7 +59,7 @@ function chosenProvider(
   if (known.length === 0)
     throw new ApiError(
       'NotFound',
-      'the cluster trusts no OpenID Connect provider: its API server needs --oidc-issuer-url',
+      'the cluster has no OpenID Connect provider; start its API server with --oidc-issuer-url',
     );
   throw new UsageError(`--issuer-url: choose one of ${known.map(({ url }) => url).join(', ')}`);
 }
@@ -91,11 +92,11 @@ function userEntry({ url, clientId, certificateAuthority: ca }: Provider): Kubec
   };
 }
 
-/** Prints an ExecCredential. Throws ApiError Unauthorized when the person has to log in again. */
+/** Prints an ExecCredential. Throws ApiError Unauthorized if the user must log in again. */
 export const credential: CommandFunction<ProviderOptions> = async ({ io, clock, env }, _args, options) => {
   const provider = providerOf(options);
   const tokens = await new TokenCache(provider, env).current(clock.now(), async (old) => {
-    if (!old?.refreshToken) throw new ApiError('Unauthorized', "the login is over: run 'gantry login'");
+    if (!old?.refreshToken) throw new ApiError('Unauthorized', "the login has expired; run 'gantry login'");
     return renewTokens(provider, old.refreshToken).catch((error: unknown) => {
       throw new ApiError('Unauthorized', `${(error as Error).message}; run 'gantry login'`, {}, error);
     });

@@ -81,8 +81,8 @@ it('expose has a certificate come by itself, unless somebody has a Secret of tha
 });
 
 it.each([
-  ['job/web', 'say under which name: --host shop.example'],
-  ['job/web --host a.example --port 1x', '--port 1x: its containers have http'],
+  ['job/web', '--host is required, for example --host shop.example'],
+  ['job/web --host a.example --port 1x', '--port 1x: no such port; the containers declare http'],
   ['job/web --host a_b', 'spec.rules[0].host'],
 ])('expose %s says what is missing or wrong', async (words, message) => {
   await createJob();

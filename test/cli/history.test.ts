@@ -144,8 +144,8 @@ test('what the store has forgotten is on record: who did what, and how it went',
   await store.compact((await store.status()).revision);
   expect(await changesOf('job/kept')).toEqual([
     'deleted',
-    'spec.replicas: 2 → 5, which was not ready in the end',
-    'created, which was not ready in the end',
+    'spec.replicas: 2 → 5, which ended up not ready',
+    'created, which ended up not ready',
   ]);
   expect((await line.gantry('undo job/kept --to v1')).code).toBe(0);
   expect((await client.get(Job, metadata)).spec.replicas).toBe(2);
@@ -161,7 +161,7 @@ test('what is not on record is remembered as long as the store does', async () =
   await line.gantry(['patch', 'lease', 'short', '-p', '{"spec":{"holderIdentity":"other"}}']);
   const { store } = line.cluster;
   await store.compact((await store.status()).revision);
-  expect(await changesOf('lease/short')).toEqual(['nothing older is remembered']);
+  expect(await changesOf('lease/short')).toEqual(['no older history is retained']);
   expect(await line.gantry('undo lease/short')).toEqual({
     code: 1,
     out: '',

@@ -130,7 +130,7 @@ it('logs in by a code on another device', async () => {
 
 it('says what to do where nobody has logged in', async () => {
   const ran = await gantry(['credential', '--issuer-url', provider.url, '--client-id', 'other']);
-  expect(ran).toMatchObject({ code: 1, err: "error: the login is over: run 'gantry login'\n" });
+  expect(ran).toMatchObject({ code: 1, err: "error: the login has expired; run 'gantry login'\n" });
   expect((await gantry(['credential'])).err).toMatch('--issuer-url and --client-id are required');
 });
 

@@ -65,7 +65,7 @@ it('shows who should request what, the highest gain first', async () => {
     '',
     'Together that frees 1180m of cpu (12% of the cell) and 896Mi of memory (9% of the cell).',
     '1 job has the right size.',
-    'Nothing is known yet of job/new.',
+    'No usage data yet for job/new.',
     '',
   ]);
 });
@@ -96,7 +96,7 @@ it('says what more is needed, and recommends no other request of what a job is s
     'job/small   2       100m → 100m   64Mi → 128Mi   0, -128Mi   Recommend   7d, too short',
     '',
     'Together that frees 0 of cpu (0% of the cell) and takes 128Mi of memory (1% of the cell).',
-    'job/small keeps its cpu: the number of its tasks follows the use.',
+    'job/small keeps its cpu requests, which its horizontal autoscaling is based on.',
     '',
   ]);
   expect((await line.gantry('describe job small')).out).toMatch(/Stays as it is: +cpu: /);

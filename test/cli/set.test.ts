@@ -54,7 +54,7 @@ it('a container that is not there is told, with those that are', async () => {
   const { code, err } = await line.gantry('set image job/web man=web:2');
   expect({ code, err }).toEqual({
     code: 1,
-    err: 'error: there is no container "man": there is main, side\n',
+    err: 'error: container "man" not found; available containers: main, side\n',
   });
 });
 

@@ -73,5 +73,7 @@ it('sums up hours of cores and memory, as a table and for a spreadsheet', async 
   const days = Object.values(await sums('--by day --from 7d'));
   expect(days.reduce((sum, [, cores = 0]) => sum + cores, 0)).toBeCloseTo(8, 0);
   expect((await line.gantry('usage')).out).toMatch(/^JOB +TASKS +CPU-HOURS +USED +GIB-HOURS +USED\na /);
-  expect((await line.gantry('usage --by colour')).err).toContain('--by: want queue, job, namespace or day');
+  expect((await line.gantry('usage --by colour')).err).toContain(
+    '--by: expected queue, job, namespace or day',
+  );
 });
