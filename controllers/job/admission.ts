@@ -1,7 +1,8 @@
 /**
- * A job in a queue has as many tasks as the queue lets it have (`status.admission`), those counted that are still ending.
- * The queue controller raises `held` with what it grants; here it is lowered once tasks are gone, which is how the
- * queue learns that there is room again.
+ * Enforces queue admission. A job in a queue may have only as many tasks as the queue has admitted
+ * (`status.admission`), including tasks that are still terminating. The queue controller raises `held` when
+ * it admits tasks. The job controller lowers `held` after tasks terminate, which returns the capacity to the
+ * queue.
  */
 import { admittedTasks, isFinished, neededAtOnce, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -14,15 +15,19 @@ import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * What any new task of it may ask for: while an update is tried out, there are some of the template before. Tasks whose size
- * follows their use may ask for less now, and for this much again later.
+ * Returns the largest resource requests that a new task of this job can have. During a canary update, that
+ * covers the previous template too. Vertically autoscaled tasks may request less for now, but can grow back
+ * to this amount.
  */
 export function requestsOfTasks(job: Job): ResourceAmounts {
   const { template } = (heldBack(job) ?? job).spec;
   return largerAmounts(taskRequests(job.spec.template.spec), taskRequests(template.spec));
 }
 
-/** False while its queue has not heard that its tasks want more than before: until then nothing changes. */
+/**
+ * Returns false while the job's tasks request more resources than the queue admitted them with. The
+ * controller makes no changes until the queue has caught up.
+ */
 export function isSizeAdmitted(job: Job): boolean {
   const { admission } = job.status;
   if (job.spec.queue === undefined || !admission) return true;
@@ -30,12 +35,15 @@ export function isSizeAdmitted(job: Job): boolean {
   return Object.entries(requestsOfTasks(job)).every(([name, amount]) => amount <= (admitted[name] ?? 0));
 }
 
-/** Whether a service has tasks of another template than its own. */
+/** Returns whether a non-batch job still has tasks from an older template. */
 export function isUpdating({ spec, status: { replicas = 0, updatedReplicas = 0 } }: Job): boolean {
   return spec.type !== 'Batch' && updatedReplicas < replicas;
 }
 
-/** How many more tasks than it has indexes it wants: for an update, or in place of those that are to leave their nodes. */
+/**
+ * Returns how many surge tasks the job needs above its replica count, either for a rolling update or to
+ * replace tasks that are being moved off their nodes.
+ */
 export function surgeOf(job: Job): number {
   const { leavingReplicas = 0 } = job.status;
   if (leavingReplicas === 0) return surgeOfUpdate(job);
@@ -43,7 +51,10 @@ export function surgeOf(job: Job): number {
   return Math.max(surgeOfUpdate(job), forMoves);
 }
 
-/** None while the update waits to be promoted. */
+/**
+ * Returns the number of surge tasks that a rolling update needs. It is zero while a canary update waits for
+ * promotion.
+ */
 function surgeOfUpdate(job: Job): number {
   const { replicas = 0, updatedReplicas = 0 } = job.status;
   const wanted = wantedTasks(job);
@@ -51,20 +62,29 @@ function surgeOfUpdate(job: Job): number {
   return updateLimits(job, wanted).maxSurge;
 }
 
-/** Whether an update may only go on beside the old tasks, and its queue has no room for more. */
+/**
+ * Returns whether an update is blocked because it must surge (maxUnavailable is 0) and the queue has not
+ * admitted an extra task.
+ */
 export function waitsToSurge(job: Job): boolean {
   const wanted = wantedTasks(job);
   const mustSurge = surgeOfUpdate(job) > 0 && updateLimits(job, wanted).maxUnavailable === 0;
   return mustSurge && admittedTasks(job) <= wanted;
 }
 
-/** The actions without the new tasks there is no room for, beside those that have not ended. */
+/**
+ * Drops the create actions that would exceed the number of admitted tasks, counting existing tasks that may
+ * still be running.
+ */
 export function withinAdmission(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   let room = admittedTasks(job) - unended(facts);
   return actions.filter(({ type }) => type !== 'create' || room-- > 0);
 }
 
-/** As the status has it: never less than what may still run. `isOver`: the job has ended. */
+/**
+ * Returns the job's `status.admission`. `held` is never lower than the number of tasks that may still be
+ * running. `isOver` means that the job has finished.
+ */
 export function admissionStatus(
   { status: { admission } }: Job,
   facts: readonly TaskFacts[],
@@ -76,7 +96,10 @@ export function admissionStatus(
   return left === 0 ? {} : { admission: { ...admission, tasks: 0, held: left } };
 }
 
-/** Whether the status says that tasks have ended which the queue still counts: only a live view may say so. */
+/**
+ * Returns whether the new status releases queue capacity. Such a status must be based on a live read, because
+ * the cache may be missing tasks.
+ */
 export function givesBack(job: Job, status: Job['status']): boolean {
   return (status.admission?.held ?? 0) < (job.status.admission?.held ?? 0);
 }
@@ -93,11 +116,11 @@ export function admittedCondition(job: Job): NewCondition | undefined {
     message,
   });
   if (tasks < wanted && !job.status.admission)
-    return waits(`There is no queue ${queue}, or it has not decided yet.`);
-  if (tasks < wanted) return waits(`Queue ${queue} let in ${tasks} of ${wanted} tasks.`);
+    return waits(`Queue ${queue} does not exist or has not processed this job yet.`);
+  if (tasks < wanted) return waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks.`);
   if (waitsToSurge(job))
-    return waits(`Queue ${queue} has no room for one more task, which the update needs.`);
-  return { type, status: 'True', reason: 'Admitted', message: `Queue ${queue} let in all tasks.` };
+    return waits(`Queue ${queue} has no capacity for the surge task that the update needs.`);
+  return { type, status: 'True', reason: 'Admitted', message: `Queue ${queue} admitted all tasks.` };
 }
 
 export function isQueued(job: Job): boolean {

@@ -1,16 +1,18 @@
 /**
- * What runPolicy AtMostOnce adds to a job's plan (guarantee R4). Pure.
+ * Applies runPolicy AtMostOnce to a job's plan (guarantee R4). Pure functions.
  *
- * Invariants: no attempt is made beside one of its index that may run; attempt numbers of an index only grow,
- * though its tasks are long gone: they are fencing tokens. The highest comes into the status with its task (act.ts).
+ * Invariants: a new attempt is never created while another task with the same index may be running. Attempt
+ * numbers are fencing tokens, so they only increase, even after the old tasks are deleted. The highest
+ * attempt number is written to the job's status in the same transaction that creates the task (see act.ts).
  */
 import type { Job } from '../../api/kinds/resources.ts';
 import type { Action } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * A lost task counts until it is marked deleted, so that an agent that is heard again in the same moment finds it
- * gone, or makes the deletion fail.
+ * Drops creations for indexes whose task may still be running, and raises attempt numbers above the highest
+ * used so far. A lost task counts as running until it is marked for deletion. An agent that reconnects at the
+ * same time therefore either sees the deletion or causes it to fail with a conflict.
  */
 export function withoutCopies(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   if (job.spec.runPolicy !== 'AtMostOnce') return [...actions];

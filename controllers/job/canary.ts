@@ -1,30 +1,31 @@
 /**
- * Updates that leave indexes out. `update.canary`: only the first change, until somebody promotes the update; the others
- * keep the template that last worked. `update.keep`: those below one have a template of their own. Either way, they get
- * new tasks of it when they fail.
+ * Partial updates, which leave some indexes on another template. With `update.canary`, only the first indexes
+ * are updated until a user promotes the update; the rest keep the last working template. With `update.keep`,
+ * indexes below a threshold use a separate template. In both cases, a failed task at a held-back index is
+ * recreated from the held-back template.
  */
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { templateHash } from './task-template.ts';
 
-/** The job as this index is to see it: with the template of its tasks. */
+/** Returns the job with the template that applies to the given index. */
 export function jobFor(job: Job, index: number): Job {
   return isHeldBack(job, index) ? (heldBack(job) ?? job) : job;
 }
 
-/** Whether an update that leaves indexes out leaves out this one. */
+/** Returns whether a canary or partitioned update excludes the given index. */
 export function isHeldBack(job: Job, index: number): boolean {
   const { canary = 0, keep } = job.spec.update;
   return keep ? index < keep.below : index >= firstIndex(job) + canary;
 }
 
-/** Whether the update waits for somebody to promote it. */
+/** Returns whether a canary or partitioned update is holding back some indexes until it is promoted. */
 export function isTryingOut(job: Job): boolean {
   return heldBack(job) !== undefined;
 }
 
-/** Whether all that an update changes before it is promoted is changed. */
+/** Returns whether all canary tasks have been updated, so that the update is only waiting for promotion. */
 export function haveCanaries(job: Job, updatedReplicas: number): boolean {
   return isTryingOut(job) && updatedReplicas >= changedFirst(job);
 }
@@ -35,7 +36,7 @@ function changedFirst(job: Job): number {
   return keep ? Math.max(0, firstIndex(job) + wanted - keep.below) : Math.min(wanted, canary);
 }
 
-/** With the template of the indexes that are left out; undefined when none is. */
+/** Returns the job with the template that held-back indexes use, or undefined if no index is held back. */
 export function heldBack(job: Job): Job | undefined {
   const { metadata, spec, status } = job;
   const { canary, keep } = spec.update;

@@ -1,10 +1,9 @@
 /**
- * The claims of a job whose tasks have volumes of their own (`identity.volumeClaimTemplates`).
+ * Manages the per-task PersistentVolumeClaims of a job that has `identity.volumeClaimTemplates`. A claim is
+ * created before the first task of its index and reused by later tasks. If `claimRetention` requests it, the
+ * claim is deleted with the job, or after its task is removed by a scale-down.
  *
- *   made       before the task of their index, and found again by the next one
- *   deleted    with the job, or after the task that a scaling down ends, where `claimRetention` says so
- *
- * Invariant: who deletes them is the garbage collector; here they only get the owner that they are to go with.
+ * Invariant: only the garbage collector deletes claims. This module just sets their owner references.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
@@ -17,7 +16,10 @@ import type { ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
-/** Throws ApiError AlreadyExists when a claim of that name is about to go: its index waits for a new one. */
+/**
+ * Creates the claims for the given tasks. Throws ApiError AlreadyExists if a claim with the same name is
+ * about to be deleted; that index must wait for a new claim.
+ */
 export async function makeClaims(job: Job, tasks: readonly CreateTask[], client: Client): Promise<void> {
   const templates = job.spec.identity?.volumeClaimTemplates ?? [];
   const { namespace } = job.metadata;
@@ -32,7 +34,11 @@ export async function makeClaims(job: Job, tasks: readonly CreateTask[], client:
         } catch (error) {
           if (!hasReason(error, 'AlreadyExists')) throw error;
           const claim = await client.get(PersistentVolumeClaim, { namespace, name });
-          if (isGoing(claim)) throw new ApiError('AlreadyExists', `claim ${name} is being deleted`);
+          if (isGoing(claim))
+            throw new ApiError(
+              'AlreadyExists',
+              `PersistentVolumeClaim ${name} is being deleted; the task will be created after the deletion completes`,
+            );
         }
       }),
     );
@@ -46,7 +52,10 @@ function isGoing({ metadata }: KubeObject): boolean {
 const isTask = ({ kind, apiVersion }: OwnerReference): boolean =>
   kind === Task.kind && apiVersion === Task.apiVersion;
 
-/** Before a task is ended for good: its claims go with it, if they are to. */
+/**
+ * Called before a scale-down deletes a task. If claimRetention.whenScaled is Delete, makes the task the owner
+ * of its claims so that they are garbage collected with it.
+ */
 export async function condemnClaims(job: Job, task: Task, client: Client): Promise<void> {
   const { volumeClaimTemplates = [], claimRetention } = job.spec.identity ?? {};
   if (claimRetention?.whenScaled !== 'Delete') return;
@@ -62,7 +71,7 @@ export async function condemnClaims(job: Job, task: Task, client: Client): Promi
   }
 }
 
-/** Claims that are there go with the job from now on, or no longer do. */
+/** Adds or removes the job as an owner of its existing claims, according to claimRetention.whenDeleted. */
 export async function settleOwners(job: Job, { cache, client }: ReconcileContext): Promise<void> {
   const { volumeClaimTemplates = [] } = job.spec.identity ?? {};
   const { namespace } = job.metadata;
@@ -83,7 +92,10 @@ function ownersWithJob(job: Job): OwnerReference[] {
   return job.spec.identity?.claimRetention.whenDeleted === 'Delete' ? [ownerReference(job)] : [];
 }
 
-/** With these owners where the job was one; others stay. */
+/**
+ * Returns the claim with the job's owner reference replaced by `owners`. Other owner references are
+ * unchanged.
+ */
 function ownedBy(
   claim: PersistentVolumeClaim,
   job: Job,

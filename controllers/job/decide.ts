@@ -1,6 +1,6 @@
 /**
- * What the job controller decides, as a pure function: from a job and its tasks to actions and a status. No other
- * code decides anything about a job.
+ * The job controller's decision logic: a pure function from a job and its tasks to a list of actions and a
+ * status. All decisions about a job's tasks are made here.
  *
  *   finished  ──▶ stop the remaining tasks; delete the job after its TTL
  *   suspended ──▶ stop all tasks
@@ -30,7 +30,7 @@ import { factsOf, type TaskFacts } from './task-facts.ts';
 export interface Surroundings {
   /** All tasks with the job's name label, including those of an earlier job with the same name. */
   tasks: readonly Task[];
-  /** Jobs of type PerNode alone need to know them. */
+  /** The cluster's nodes. Required only for jobs of type PerNode. */
   nodes?: readonly Node[];
 }
 
@@ -75,7 +75,10 @@ function planOf(
   return job.spec.type === 'Service' ? planService(job, facts, nowMs) : planBatch(job, facts, nowMs);
 }
 
-/** By then, whoever has to tell of a failure has seen it. */
+/**
+ * The minimum time that a failed job is retained, even with a shorter TTL, so that the controllers that
+ * report failures can observe it.
+ */
 const noticedMs = 60_000;
 
 function isToBeNoticed(job: Job): boolean {

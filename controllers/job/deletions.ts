@@ -1,4 +1,4 @@
-/** The deletions both kinds of job share. */
+/** Helpers that build the task deletion actions used by both service and batch jobs. */
 import type { DeleteReason, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
@@ -10,7 +10,10 @@ export function removeLost(facts: readonly TaskFacts[]): DeleteTask[] {
   return facts.filter((fact) => fact.own && fact.lost).map((fact) => remove(fact, 'Lost'));
 }
 
-/** Ends every task that is not over and not going yet. */
+/**
+ * Returns delete actions for all of the job's tasks that have not terminated and are not already being
+ * deleted.
+ */
 export function endAll(facts: readonly TaskFacts[], reason: DeleteReason): DeleteTask[] {
   return facts.filter(({ own, over, going }) => own && !over && !going).map((fact) => remove(fact, reason));
 }

@@ -1,11 +1,12 @@
 /**
- * `update.follow: settings`: writes into a job's template which state of its ConfigMaps and Secrets the tasks are to have
- * (task-settings.ts). A changed setting is then a changed template, and canaries, budgets and going back hold as for any other.
+ * Implements `update.follow: settings`. The controller pins the revisions of a job's ConfigMaps and Secrets
+ * ("settings") in the job's template (see task-settings.ts). Changing one then changes the template, so
+ * canaries, disruption budgets and rollback apply as in any other update. If that update is rolled back,
+ * tasks get the previous content again.
  *
- *   setting changed ──▶ template says so ──▶ update          stuck ──▶ template before ──▶ tasks with the former content
- *
- * Invariants: a change is followed once, so a job that went back stays there until it or a setting is changed. Of a setting that is deleted, tasks
- * keep the content that it had. Of the jobs that share a setting, only some update at a time.
+ * Invariants: each change is applied once, so a job that rolled back stays rolled back until the job or a
+ * setting changes again. If a setting is deleted, tasks keep its last content. Only a limited number of the
+ * jobs that share a setting update at the same time.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
@@ -29,16 +30,18 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 type Setting = ConfigMap | Secret;
 
 export const settingIndex = 'setting';
-/** Jobs that update for one setting at the same time. */
+/** The maximum number of jobs that roll out a change to the same ConfigMap or Secret concurrently. */
 const mostAtOnce = 10;
 const againMs = 2000;
 const countAgainMs = 1000;
-/** So long the cache may not show what was just written. */
+/** How long the informer cache is assumed to lag behind this controller's own writes. */
 const unseenMs = 5000;
 
 const follows = ({ spec }: Job): boolean => spec.update.follow === 'settings';
 
-/** `default/configmap/conf` */
+/**
+ * Returns index keys, such as `default/configmap/conf`, for the ConfigMaps and Secrets that the job follows.
+ */
 export function settingKeysOf(job: Job): string[] {
   if (!follows(job)) return [];
   return settingsOf(job.spec.template.spec).map((name) => `${job.metadata.namespace}/${name}`);
@@ -49,17 +52,28 @@ export function followersOf(kind: 'configmap' | 'secret'): KeyMapping<Setting> {
     cache(Job).by(settingIndex, `${namespace}/${kind}/${name}`).map(keyOf);
 }
 
-/** Spares calls and bridges the time until the cache has caught up; without it, all goes on as well. */
+/**
+ * In-memory caches that save API requests and cover informer lag. Losing them does not affect correctness.
+ */
 export class RecentSettings {
-  /** Whether a setting differs from what it was, so that nobody asks again when only labels have changed. */
+  /**
+   * Caches whether a ConfigMap's or Secret's content differs between two revisions, so that a metadata-only
+   * change is compared only once.
+   */
   readonly compared = new RecentMap<string, boolean>(10_000);
-  /** When a job has taken up a state of a setting. */
+  /** The time when each job started rolling out a given ConfigMap or Secret revision. */
   readonly begunMs = new RecentMap<string, number>(10_000);
-  /** When enough jobs were found to be updating for a state of a setting: the many that wait do not all count them. */
+  /**
+   * The time when the concurrency limit was last found to be reached for a ConfigMap or Secret revision. This
+   * saves each waiting job from recounting.
+   */
   readonly fullMs = new RecentMap<string, number>(10_000);
 }
 
-/** Undefined: the job is as it is to be, and goes on. */
+/**
+ * Pins changed ConfigMap and Secret revisions in the job's template. Returns 'written' after updating the
+ * job, a requeue result if the change must wait, or undefined if the job is up to date.
+ */
 export async function followSettings(
   job: Job,
   context: ReconcileContext,
@@ -68,7 +82,7 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = pinsOf(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // To a template from before it followed any.
+  // The job rolled back to a template that predates `update.follow`; leave that template unpinned.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...pinsOf(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -82,14 +96,18 @@ export async function followSettings(
   }
   if (textOfPins(wanted) === textOfPins(pins)) return undefined;
   if (pins.size > 0 && isCrowded(job, changed, { context, recent })) return { requeueAfterMs: againMs };
-  // Who goes back writes the job and its settings at once, and the job may be heard of first.
+  // A rollback writes the job and its ConfigMaps and Secrets together, and the job's watch event may arrive
+  // first.
   if (await isOutOfDate(job, changed, context)) return { requeueAfterMs: againMs };
   const taken = [...wanted, ...followed, ...changed].filter(([name]) => isNamed(job, name));
   await ignoringChanges(() => context.client.update(Job, withPins(job, wanted, new Map(taken))));
   return 'written';
 }
 
-/** By the template, or by the one that the job may go back to. Others are forgotten: some make a new name for each change. */
+/**
+ * Returns whether the current template or the rollback template references the ConfigMap or Secret. Pins for
+ * other names are dropped, because some tools generate a new name for every change.
+ */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
   return templates.some((template) => settingsOf(template.spec).includes(name));
@@ -106,7 +124,10 @@ interface Asking {
   recent: RecentSettings;
 }
 
-/** Undefined when its content is what it was. */
+/**
+ * Returns a new pin for the ConfigMap or Secret, or undefined if its content has not changed since the
+ * `known` pin.
+ */
 async function nextPin(setting: Setting, known: Pin | undefined, asking: Asking): Promise<Pin | undefined> {
   const { resourceVersion = '', uid } = setting.metadata;
   const pin = { revision: resourceVersion, time: changedAt(setting) };
@@ -125,7 +146,8 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // What it had then has at least that revision, unless it is not on record, or another store was restored into this one.
+    // An older resourceVersion means that the pinned revision is not in the history, or that another store's
+    // backup was restored. Treat that as a change.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {
@@ -134,7 +156,10 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
   }
 }
 
-/** Whether one of them has changed again since, or is gone. */
+/**
+ * Returns whether any of the changed ConfigMaps or Secrets has since been modified again or deleted, using
+ * live reads.
+ */
 async function isOutOfDate({ metadata }: Job, changed: Pins, { client }: ReconcileContext): Promise<boolean> {
   const { namespace } = metadata;
   const states = await Promise.all(
@@ -159,7 +184,7 @@ function changedAt({ metadata }: Setting): string {
   return times.sort().at(-1) ?? metadata.creationTimestamp ?? '';
 }
 
-/** Whether enough others have begun with these changes, and not come to an end. */
+/** Returns whether the maximum number of other jobs is already rolling out one of these changes. */
 function isCrowded(job: Job, changed: Pins, { context, recent }: Asking): boolean {
   const { cache, clock } = context;
   const nowMs = clock.monotonicMs();

@@ -1,7 +1,9 @@
 /**
- * What `identity` adds to a job: names that stay, and the order in which indexes start and end. Pure.
+ * Applies `spec.identity` to a job's plan: stable task names, and the order in which indexes start and stop.
+ * Pure functions.
  *
- * Invariant: an index has one task object at a time, and never a second of its name while the first may run.
+ * Invariant: an index has one Task object at a time, and its name is never reused while the previous task may
+ * still be running.
  */
 import { firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -9,14 +11,18 @@ import { remove } from './deletions.ts';
 import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
-/** The actions that may be done now. The others wait for a task that is there, whose end brings the job back. */
+/**
+ * Returns the actions that can run now. The other actions wait for an existing task, whose next change
+ * triggers another reconcile.
+ */
 export function inTurn(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   const { identity } = job.spec;
   if (!identity) return [...actions];
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
   const isOnce = job.spec.runPolicy === 'AtMostOnce';
   return allowed.flatMap((action): Action[] => {
-    // Its name is taken until it is gone; it may as well go on when its node is back.
+    // Keep a lost task unless the job is AtMostOnce. Its name cannot be reused until it is fully deleted, and
+    // it can resume when its node recovers.
     if (action.type === 'delete' && action.reason === 'Lost' && isWanted(job, action.task.spec.index))
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];
@@ -26,11 +32,13 @@ export function inTurn(job: Job, actions: readonly Action[], facts: readonly Tas
   });
 }
 
-/** What frees the name of a task at once; undefined while it has to wait. */
+/**
+ * Returns a deletion that frees the task's name immediately, or undefined if the name cannot be freed yet.
+ */
 function freeing(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
   const { own, over, going, mayRun } = fact;
   if (own && over && !going) return remove(fact, 'Superseded');
-  // Its node, which is silent, has had to end it by now.
+  // The task's node is unreachable and its lease has expired, so the agent must have stopped the task by now.
   return own && !over && isOnce && !mayRun ? remove(fact, 'Fenced') : undefined;
 }
 
@@ -38,7 +46,10 @@ function isWanted(job: Job, index = -1): boolean {
   return index >= firstIndex(job) && index < firstIndex(job) + wantedTasks(job);
 }
 
-/** Starts the lowest index that is missing, and ends the highest that is too many once no other is missing or ending. */
+/**
+ * Implements order OneByOne. Starts only the lowest unavailable index. Removes the highest surplus index only
+ * when all desired indexes are available and no other surplus task is terminating.
+ */
 function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   const available = new Set(facts.filter((fact) => fact.available).map(({ index }) => index));
   let missing = firstIndex(job);

@@ -1,7 +1,8 @@
 /**
- * Which version a new task gets that an update has not reached. Until the new one has shown that it works, a service that grows
- * gets old and new tasks in the shares that it has, and one that loses a node gets back what ran there: so an update that is
- * stuck takes away no room to grow. As a Deployment of Kubernetes scales its ReplicaSets.
+ * Chooses the template for tasks created during an update. Until a task of the new version is available, a
+ * scale-up adds old and new tasks in their current proportion, and a task lost with its node is replaced by
+ * the same version. A stuck update therefore does not prevent scaling. This matches proportional scaling in
+ * Kubernetes Deployments.
  */
 import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -9,7 +10,10 @@ import { heldBack } from './canary.ts';
 import type { Place, Retry } from './slots.ts';
 import { templateHash } from './task-template.ts';
 
-/** The job with the template that last worked; undefined: that is its own, or an update leaves indexes to it by itself. */
+/**
+ * Returns the job with its last working template. Returns undefined if that is the current template, or if
+ * the job chooses templates by other rules (canary, partition, identity or onDelete).
+ */
 export function versionBefore(job: Job): Job | undefined {
   const { spec, status } = job;
   if (spec.type !== 'Service' || spec.identity || spec.update.onDelete || !status.stableTemplate)
@@ -19,15 +23,16 @@ export function versionBefore(job: Job): Job | undefined {
   return templateHash(before) === templateHash(job) ? undefined : before;
 }
 
-/** Whether there are tasks of the new version, none of which is available yet. */
+/** Returns whether tasks of the new version exist but none is available yet. */
 export function isUnproven(places: readonly Place[]): boolean {
   const fresh = places.flatMap((place) => place.fresh ?? []);
   return fresh.length > 0 && fresh.every(({ available }) => !available);
 }
 
 /**
- * `retries` are for the empty places. What comes of the version before stays until the new one is proven, or has no task left:
- * an update whose new tasks find no room does not make and end old ones in turn.
+ * Marks which of `retries`, the new tasks for empty indexes, use the previous template. Those tasks stay
+ * until a new-version task is available or no new-version task is left. Otherwise an update with
+ * unschedulable tasks would create and delete old tasks in a loop.
  */
 export function withKeptVersion(job: Job, places: readonly Place[], retries: readonly Retry[]): Retry[] {
   const before = retries.length > 0 && isUnproven(places) ? versionBefore(job) : undefined;

@@ -1,8 +1,8 @@
 /**
- * Which nodes a job of type PerNode has a task on, and what ties a task to its node. Pure.
+ * Decides which nodes a PerNode job runs on, and pins each task to its node. Pure functions.
  *
- * The task says itself where it must run, and that it bears with a node that is not well, as Kubernetes' daemon pods do: the
- * scheduler places it as any other.
+ * Like a Kubernetes DaemonSet pod, each task has a node affinity for its node and tolerates node condition
+ * taints. The scheduler then places it like any other task.
  */
 
 import { matchesNodeTerms, tolerates } from '../../api/kinds/nodes/node-match.ts';
@@ -12,10 +12,16 @@ import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts'
 
 type TaskSpec = Job['spec']['template']['spec'];
 
-/** `kept`: it gets no new task, but one that runs there may stay. */
+/**
+ * Whether a node should run the job. `kept` means that no new task is created there, but an existing task may
+ * keep running.
+ */
 export type Fit = 'wanted' | 'kept' | 'unfit';
 
-/** Of a node, not of whom it is for. */
+/**
+ * Tolerations added to every PerNode task. These taints describe a node's condition and do not dedicate the
+ * node to particular workloads.
+ */
 const borne = [
   taints.notReady,
   taints.unreachable,
@@ -38,7 +44,10 @@ export function nodeFit({ nodeSelector = {}, affinity, tolerations = [] }: TaskS
   };
 }
 
-/** The spec of the task for this node: required affinity gives way to the node's name, which was chosen by it. */
+/**
+ * Returns the task spec pinned to the given node. The required node affinity is replaced by the node's name,
+ * since the node was already selected with that affinity.
+ */
 export function tiedTo(node: string, spec: TaskSpec): TaskSpec {
   const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: [node] }];
   const requiredDuringSchedulingIgnoredDuringExecution = { nodeSelectorTerms: [{ matchFields }] };
@@ -53,7 +62,7 @@ export function tiedTo(node: string, spec: TaskSpec): TaskSpec {
   };
 }
 
-/** The node a task is tied to, or is on. */
+/** Returns the node that a task is bound to or, if it is not scheduled yet, pinned to. */
 export function homeOf({ spec }: Task): string | undefined {
   const { nodeSelectorTerms: [term] = [] } =
     spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? {};

@@ -1,4 +1,4 @@
-/** When a node gives jobs of type PerNode something to do: it comes, goes, or is another as far as they can tell. */
+/** Enqueues PerNode jobs when a node is added, deleted, or changes in a way that affects their placement. */
 import { isDeepStrictEqual } from 'node:util';
 import { Job, type Node } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -11,7 +11,7 @@ export const typeOf = ({ spec }: Job): string[] => [spec.type];
 export const jobsPerNode: KeyMapping<Node> = (_node, caches) =>
   caches.cache(Job).by(typeIndex, 'PerNode').map(keyOf);
 
-/** Agents write their node's status all the time. */
+/** Passes only node changes that affect PerNode placement, ignoring the agents' frequent status updates. */
 export const changesPlaces: Predicate<Node> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 

@@ -1,6 +1,6 @@
 /**
- * Which node each index of a job of type PerNode is for. A node keeps its index while it has tasks; one that comes gets the
- * lowest that is free. Pure, and the same for everybody who sees the same tasks and nodes.
+ * Assigns the indexes of a PerNode job to nodes. A node keeps its index while it has tasks, and a new node
+ * gets the lowest free index. The result depends only on the given tasks and nodes. Pure functions.
  */
 import type { Job, Node } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -8,11 +8,14 @@ import { homeOf, nodeFit } from './node-fit.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 export interface Places {
-  /** How many nodes are to have a task. */
+  /** The number of nodes that should run a task. */
   wanted: number;
-  /** By index, those with tasks first: the nodes that are cared for now. */
+  /**
+   * The node name for each index that the controller currently manages. Nodes that already have tasks come
+   * first.
+   */
   nodes: ReadonlyMap<number, string>;
-  /** Indexes whose tasks stay as they are: their node is silent, or takes no new ones. */
+  /** Indexes whose tasks are left untouched, because their node is not ready or does not accept new tasks. */
   left: ReadonlySet<number>;
 }
 
@@ -44,7 +47,7 @@ export function placesOf(job: Job, facts: readonly TaskFacts[], nodes: readonly 
   return { wanted, nodes: placed, left };
 }
 
-/** By node: a live task of it, or else any; that of the lowest index. */
+/** Returns one task for each node, preferring live tasks and then the lowest index. */
 function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
   const homes = new Map<string, TaskFacts>();
   for (const fact of facts) {
@@ -57,7 +60,10 @@ function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
   return homes;
 }
 
-/** Whether every node that can be reached has what it is to have. */
+/**
+ * Returns whether every managed node has an available task that is up to date (any version with
+ * `update.onDelete`).
+ */
 export function areServed({ spec }: Job, { nodes }: Places, facts: readonly TaskFacts[]): boolean {
   const served = new Set<number>();
   for (const { index, live, latest, available } of facts) {

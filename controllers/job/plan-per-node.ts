@@ -1,6 +1,7 @@
 /**
- * A job of type PerNode: a service whose indexes are nodes. Updates go on as in any service (plan-service.ts), with
- * maxUnavailable and maxSurge of the nodes that can be reached: a dead one holds nobody up, and is updated when it is back.
+ * Plans a PerNode job as a service with one index per node. Updates work as for any service (see
+ * plan-service.ts), with maxUnavailable and maxSurge computed over the reachable nodes. An unreachable node
+ * does not block an update, and is updated when it recovers.
  */
 import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -31,8 +32,9 @@ export function planPerNode(
 }
 
 /**
- * Where a task is told to end, now or before, and may still run. The next one waits for that, whose event brings the job
- * back: both want the same ports and directories of their node.
+ * Returns the indexes with a task that is terminating, or about to be deleted, and may still be running. The
+ * replacement must wait, because both tasks use the same host ports and directories. The old task's watch
+ * event triggers another reconcile.
  */
 function endingIndexes(facts: readonly TaskFacts[], actions: readonly Action[]): ReadonlySet<number> {
   const deleted = new Set(actions.map((action) => (action.type === 'delete' ? action.task : undefined)));

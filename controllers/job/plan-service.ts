@@ -1,11 +1,12 @@
 /**
- * A service: indexes 0 … replicas-1, each with one live task; a second one beside it only while an
- * update surges, or a task is to leave its node. Decides what to delete and what to create; one step of a rolling update per decision.
+ * Plans a service job. Each index from 0 to replicas-1 has one live task, plus a second one only during a
+ * surge update or while its task moves off a node. Each call decides which tasks to delete and create, and
+ * advances a rolling update by one step.
  *
- * Invariants: no decision of ours takes an available index away when that leaves fewer than
- * replicas - maxUnavailable available, nor one that may serve when that leaves fewer of those; at most
- * maxSurge indexes get a second live task, and only if the job's queue lets in more than its replicas; what
- * is reported not ready costs no budget, so an update never waits for broken old tasks.
+ * Invariants: an update never takes an index down if that would leave fewer than replicas - maxUnavailable
+ * indexes available, or fewer than that many that may be serving. At most maxSurge indexes have a second live
+ * task, and only if the job's queue admits more tasks than its replicas. Deleting a task that is reported
+ * unready does not count against maxUnavailable, so broken old tasks never block an update.
  */
 import { admittedTasks, firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -25,7 +26,10 @@ import {
 } from './slots.ts';
 import type { TaskFacts } from './task-facts.ts';
 
-/** A service's first failure is replaced at once: it is down meanwhile. Then ever slower. */
+/**
+ * A service task is replaced immediately after its first failure, to minimize downtime. Further failures back
+ * off.
+ */
 const retryPolicy: RetryPolicy = { freeFailures: 1, forgetAfterMs: 10 * 60_000, perTemplate: true };
 
 interface Retrying {
@@ -40,9 +44,12 @@ export function planService(job: Job, facts: readonly TaskFacts[], nowMs: number
 }
 
 export interface Indexes {
-  /** Those that are to have a task. */
+  /** The indexes that should have a task. */
   indexes: ReadonlySet<number>;
-  /** A new attempt goes where the last one was: it waits longer when its node has ended that one, too. */
+  /**
+   * Whether tasks are pinned to nodes (PerNode jobs). If so, evictions also increase the retry backoff,
+   * because the next attempt runs on the same node.
+   */
   isTied?: boolean;
   nowMs: number;
 }
@@ -74,7 +81,7 @@ export function planIndexes(
   return { actions, ...(wakeAtMs === undefined ? {} : { wakeAtMs }) };
 }
 
-/** Tasks of indexes the service no longer has, highest index first. */
+/** Returns deletions for tasks whose index is no longer desired, highest index first. */
 function beyond(
   facts: readonly TaskFacts[],
   wanted: ReadonlySet<number>,
@@ -98,14 +105,18 @@ function placeOf(slot: Slot): Place {
   };
 }
 
-/** Takes out of a place what serves no purpose; none of it is needed for the index to be available. */
+/**
+ * Returns deletions for the duplicate, superseded and replaced tasks of one index. None of them affects the
+ * index's availability.
+ */
 function tidy(place: Place): DeleteTask[] {
   const { slot, fresh, old } = place;
   const deletions = slot.live
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Of a move or an update that was given up, what has failed goes as well.
+  // Once the index has only an up-to-date task, also delete the failed attempts of an abandoned move or
+  // update.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.going && (isSettled || fact.attempt < latestAttempt))
@@ -122,7 +133,10 @@ function replace(old: TaskFacts): DeleteTask {
   return remove(old, old.updated ? 'Moved' : 'Outdated');
 }
 
-/** New tasks beside old ones that the queue has no room for any more: they are not available yet. */
+/**
+ * Returns deletions for surge tasks that the queue no longer admits. These tasks are not available yet, so
+ * deleting them causes no downtime.
+ */
 function beyondAdmission(job: Job, places: readonly Place[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
   return surging.slice(admittedTasks(job) - places.length).flatMap((place) => {
@@ -133,8 +147,8 @@ function beyondAdmission(job: Job, places: readonly Place[]): DeleteTask[] {
 }
 
 /**
- * The next step of a rolling update, over the places that still have nothing but an old task. One that is only to leave
- * its node goes on until its stand-in is there.
+ * Plans the next step of a rolling update for the indexes that have only an old task. A task that is only
+ * moving off its node keeps running until its replacement is available.
  */
 function planUpdate(
   job: Job,
@@ -154,7 +168,7 @@ function planUpdate(
   for (const { slot, old } of outdated) {
     if (!old) continue;
     const retry = nextAttempt(slot, policy, nowMs);
-    // While the new attempt has to wait, the old task stays: it may be all there is.
+    // While the new attempt is in backoff, keep the old task: it may be the only one that is serving.
     const isDue = retry.atMs <= nowMs;
     const { available, mayServe } = old;
     const isMove = old.leaving && (old.updated || onDelete);
@@ -171,11 +185,15 @@ function planUpdate(
   return { deletions, retries };
 }
 
-/** How many more places may have two tasks, may be unavailable, and may have no task that serves. */
+/**
+ * Returns the remaining update budget: how many more indexes may surge, be unavailable, or have no serving
+ * task.
+ */
 function roomsOf(job: Job, places: readonly Place[]): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
-  // A share of the few that its queue lets in may be nothing, and there is no room to surge.
+  // If the queue admits only a few tasks, a percentage may round down to zero while surging is impossible.
+  // Allow one unavailable task so that the update can proceed.
   const maxUnavailable = Math.max(ofThese, Math.min(1, updateLimits(job, wantedTasks(job)).maxUnavailable));
   const mostSurging = Math.min(maxSurge, admittedTasks(job) - wanted);
   const surging = places.filter(({ fresh, old }) => fresh && old).length;
@@ -188,14 +206,17 @@ function roomsOf(job: Job, places: readonly Place[]): Record<'surging' | 'unavai
   };
 }
 
-/** Both rounded to nothing would mean that no update ever goes on: then one may be down. */
+/**
+ * Resolves maxSurge and maxUnavailable to task counts. If both are zero, maxUnavailable becomes one so that
+ * the update can proceed.
+ */
 export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number; maxUnavailable: number } {
   const maxSurge = resolveCount(spec.update.maxSurge, wanted, 'up');
   const maxUnavailable = resolveCount(spec.update.maxUnavailable, wanted, 'down');
   return { maxSurge, maxUnavailable: maxSurge === 0 ? Math.max(1, maxUnavailable) : maxUnavailable };
 }
 
-/** New attempts for the places where nothing lives. */
+/** Returns new attempts for the indexes that have no live task. */
 function fill(places: readonly Place[], { policy, nowMs }: Retrying): Retry[] {
   return places
     .filter(({ fresh, old }) => !fresh && !old)

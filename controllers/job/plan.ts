@@ -1,4 +1,6 @@
-/** What a decision about a job consists of: the vocabulary between `decideJob` and `act`. */
+/**
+ * The types that describe the job controller's decisions. `decideJob` produces them and `act` executes them.
+ */
 import type { Job, Task } from '../../api/kinds/resources.ts';
 
 /** Why a task is deleted. One CamelCase word, also used in events. */
@@ -18,13 +20,13 @@ export interface CreateTask {
   type: 'create';
   index: number;
   attempt: number;
-  /** How many attempts of this index failed before this one; the task carries the number on. */
+  /** The number of earlier attempts at this index that failed. It is stored on the new task. */
   failures: number;
-  /** PerNode: where it is to run. */
+  /** The node that the task must run on. Set only for PerNode jobs. */
   node?: string;
-  /** Where it must not run: a task of its index is to leave this node. */
+  /** A node that the task must avoid, because the task that it replaces is moving off that node. */
   awayFrom?: string;
-  /** Of the template that last worked: the update has not reached it. */
+  /** Whether to create the task from the last working template instead of the current one. */
   isBefore?: boolean;
 }
 
@@ -34,12 +36,12 @@ export interface DeleteTask {
   reason: DeleteReason;
 }
 
-/** The job outlived its ttlSecondsAfterFinished. */
+/** Deletes a finished job whose ttlSecondsAfterFinished has expired. */
 export interface DeleteJob {
   type: 'deleteJob';
 }
 
-/** Its update is stuck: it gets this template again. */
+/** Rolls a job whose update is stuck back to the given template. */
 export interface RevertTemplate {
   type: 'revert';
   template: Job['spec']['template'];
@@ -47,7 +49,7 @@ export interface RevertTemplate {
 
 export type Action = CreateTask | DeleteTask | DeleteJob | RevertTemplate;
 
-/** How a batch ended. */
+/** The final result of a batch job. */
 export interface Outcome {
   type: 'Complete' | 'Failed';
   reason:
@@ -61,19 +63,19 @@ export interface Outcome {
   message: string;
 }
 
-/** What one of the deciders (service, batch) wants done. */
+/** The result of planning a service, PerNode or batch job. */
 export interface Plan {
   actions: Action[];
-  /** When, on the wall clock, to look again although nothing happened. */
+  /** The wall-clock time at which to reconcile again, even if nothing changes. */
   wakeAtMs?: number;
   outcome?: Outcome;
 }
 
 export interface JobDecision {
-  /** In the order they are to be done: deletions first. */
+  /** The actions in execution order, with deletions first. */
   actions: Action[];
   status: Job['status'];
-  /** When to decide again although nothing happened; absent: not before something happens. */
+  /** The delay before the next reconcile. If unset, the job is reconciled only when something changes. */
   requeueAfterMs?: number;
 }
 
@@ -83,7 +85,7 @@ export function taskName(job: Job, index: number, attempt: number): string {
   return `${job.metadata.name}-${index}-${attempt}`;
 }
 
-/** The earlier of two moments, either of which may be absent. */
+/** Returns the earlier of two times, ignoring one that is undefined. */
 export function earlier(left: number | undefined, right: number | undefined): number | undefined {
   if (left === undefined || right === undefined) return left ?? right;
   return Math.min(left, right);

@@ -1,6 +1,7 @@
 /**
- * Whether a service comes closer to what is wanted. Each step forward gives it the whole of
- * `update.progressDeadlineSeconds` for the next; one that makes none is stuck, until it does.
+ * Tracks the rollout progress of a service job. Each progress step restarts the
+ * `update.progressDeadlineSeconds` timer. If the timer expires, the rollout is reported as stuck until it
+ * progresses again.
  */
 import { admittedTasks, progressSeconds, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -19,15 +20,18 @@ export interface Counts {
   replicas: number;
   updatedReplicas: number;
   readyReplicas: number;
-  /** Indexes with a task that has been ready long enough. */
+  /** The number of indexes whose task has been ready for minReadySeconds. */
   available: number;
-  /** PerNode: whether all nodes that can be reached have what they are to have. */
+  /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
-  /** There are tasks on their way to be available, and all of them have failed before. */
+  /**
+   * Whether some tasks are not yet available and all of them have failed before, so that their readiness does
+   * not count as progress.
+   */
   areReturning: boolean;
 }
 
-/** What of it the status says. */
+/** The status fields and conditions that report rollout progress. */
 export interface Progress {
   fields: Pick<Job['status'], 'lastProgressTime' | 'stableTemplate'>;
   conditions: NewCondition[];
@@ -46,17 +50,17 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const isStuck = !isSettled && !isTriedOut && mayProgress(job) && lateMs >= 0;
   const { stableTemplate, condition: reverted } = memoryOf(job, { isSettled, isStuck });
   const { canaryTraffic: traffic } = job.spec.update;
-  const count = `${updatedReplicas} of ${wanted} tasks are of the current template.`;
+  const count = `${updatedReplicas} of ${wanted} tasks are up to date.`;
   const progressing = isSettled
     ? is('True', settledReason, 'All tasks are up to date.')
     : isTriedOut
       ? is(
           'True',
           triedOutReason,
-          `${count} The update waits to be promoted${traffic ? `, with ${traffic} of the requests through Ingresses` : ''}.`,
+          `${count} The update is waiting to be promoted${traffic ? `; the canaries receive ${traffic} of Ingress traffic` : ''}.`,
         )
       : isStuck
-        ? is('False', 'ProgressDeadlineExceeded', `No step forward in time: ${count}`)
+        ? is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${count}`)
         : is('True', updatingReason, count);
   return {
     fields: { lastProgressTime, ...(stableTemplate ? { stableTemplate } : {}) },
@@ -69,8 +73,9 @@ function is(status: 'True' | 'False', reason: string, message: string): NewCondi
 }
 
 /**
- * Other things are wanted than before, its queue lets it in, what was settled no longer is, or more of it is there, and not
- * just because what has failed is tried again.
+ * Returns whether the progress deadline should restart. It restarts when the spec changes, the queue admits
+ * the job, a completed rollout becomes incomplete, or more tasks are updated or ready (not counting retries
+ * of failed tasks).
  */
 function isStep(job: Job, counts: Counts): boolean {
   const { observedGeneration, conditions, updatedReplicas = 0, readyReplicas = 0 } = job.status;
@@ -83,7 +88,10 @@ function isStep(job: Job, counts: Counts): boolean {
   );
 }
 
-/** When a service of this status counts as stuck, if it makes no step until then. */
+/**
+ * Returns the time when the service exceeds its progress deadline if it makes no further progress, or
+ * undefined if no rollout is in progress.
+ */
 export function stuckAtMs(job: Job): number | undefined {
   const { lastProgressTime, conditions } = job.status;
   const isUnderway = conditionOf(conditions, type)?.reason === updatingReason && mayProgress(job);
@@ -91,7 +99,10 @@ export function stuckAtMs(job: Job): number | undefined {
   return Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
 }
 
-/** Else it is no fault of the update. */
+/**
+ * Returns whether the rollout is able to progress. The deadline does not apply while the job is suspended or
+ * waiting in its queue.
+ */
 function mayProgress(job: Job): boolean {
   return !job.spec.suspend && admittedTasks(job) >= wantedTasks(job) && !waitsToSurge(job);
 }

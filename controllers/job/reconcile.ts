@@ -1,9 +1,10 @@
 /**
- * The job controller: keeps the tasks of every job as `decideJob` wants them, and writes the status of the job.
+ * The job controller. It creates and deletes each job's tasks as `decideJob` specifies, and writes the job's
+ * status.
  *
- * The cache may be behind: it only says that there may be something to do. What to do is decided once
- * more over a live read, so an old view never makes a duplicate or deletes the wrong task. Nothing that
- * matters is remembered between two runs; being killed between two writes costs only the time until the next.
+ * The cache may be stale, so it is used only to detect that there may be work to do. The decision is then
+ * repeated on a live read, so that stale data never creates a duplicate or deletes the wrong task. No
+ * essential state is held between reconciles, so a crash between two writes only causes a delay.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -51,14 +52,18 @@ export function jobController(): ControllerDefinition {
     .options({ name: 'job', concurrency: 8 })
     .reconcile(async (job, context) => {
       const followed = await follow(job, context, recent);
-      // What was written brings the job back here.
+      // The watch event for the job update triggers another reconcile.
       if (followed === 'written') return undefined;
       const result = await reconcileJob(job, context, pacer);
       return sooner(result, followed);
     });
 }
 
-/** A change that cannot be followed, as a policy refuses it or a key is lost, must not keep the job from its tasks. */
+/**
+ * Runs followSettings and reports its errors as events. A ConfigMap or Secret change that cannot be applied,
+ * for example because a policy rejects it or an encryption key is lost, must not stop the job's tasks from
+ * being managed.
+ */
 async function follow(
   job: Job,
   context: ReconcileContext,
@@ -67,7 +72,8 @@ async function follow(
   try {
     return await followSettings(job, context, recent);
   } catch (error) {
-    // The first ones begin with their settings, or they would soon be replaced.
+    // Do not create a job's first tasks without pinned revisions, because they would be replaced soon
+    // afterwards.
     if (context.cache(Task).ownedBy(job).length === 0) throw error;
     const { message } = asApiError(error);
     context.events.record(job, { type: 'Warning', reason: 'SettingsNotFollowed', message });
@@ -108,11 +114,14 @@ function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
 interface Decided {
   job: Job;
   decision: JobDecision;
-  /** Why not all of it could be done. */
+  /** The error that prevented some of the actions from completing. */
   error?: ApiError;
 }
 
-/** Decides over what there is now, and does it. Undefined when the job is gone. */
+/**
+ * Reads the job and its tasks from the API server, decides again and executes the actions. Returns undefined
+ * if the job was deleted.
+ */
 async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decided | undefined> {
   const { client, events } = context;
   const live = await readLive(cached, client);
@@ -130,7 +139,10 @@ async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decide
   }
 }
 
-/** The job and all tasks of its name, now. Undefined when the job is gone. */
+/**
+ * Reads the job and all tasks labeled with its name from the API server. Returns undefined if the job was
+ * deleted.
+ */
 async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; tasks: Task[] } | undefined> {
   try {
     const job = await client.get(Job, metadata);
@@ -154,10 +166,11 @@ async function conclude(
   if (!isDeepStrictEqual(status, job.status)) {
     const { resourceVersion = '' } = job.metadata;
     const written = await writeStatus({ ...job, status }, client);
-    // A write that changed nothing has no event.
+    // A no-op write produces no watch event, so there is nothing to wait for.
     if (written && written.metadata.resourceVersion !== resourceVersion)
       pacer.noteWrite(key, resourceVersion, clock.monotonicMs());
-    // A Job of batch/v1 says so itself, and both are called job/NAME in a list of events.
+    // Skip the event for a job owned by a batch/v1 Job. That Job records its own, and both would be listed as
+    // job/NAME.
     if (written && !isFinished(job) && isFinished({ status }) && !workloadOf(job))
       reportEnd({ ...job, status }, events);
     if (written && !stuckBy(job)) reportStuck(written, events);
@@ -165,7 +178,10 @@ async function conclude(
   return requeueAfterMs === undefined ? undefined : { requeueAfterMs };
 }
 
-/** Undefined when the job changed or went meanwhile: its event brings it back here. */
+/**
+ * Writes the job's status. Returns undefined if the job was changed or deleted in the meantime; its watch
+ * event triggers another reconcile.
+ */
 async function writeStatus(job: Job, client: Client): Promise<Job | undefined> {
   try {
     return await client.updateStatus(Job, job);
@@ -189,7 +205,10 @@ function stuckBy({ status }: Job): Condition | undefined {
   return progressing?.status === 'False' ? progressing : undefined;
 }
 
-/** The condition goes with the next update; who asks in the morning has the timeline, which is made of events. */
+/**
+ * Records a stuck rollout as an event. The next update overwrites the condition, but the event remains
+ * visible in the timeline.
+ */
 function reportStuck(job: Job, events: ReconcileContext['events']): void {
   const stuck = stuckBy(job);
   if (stuck) events.record(job, { type: 'Warning', reason: 'Stuck', message: stuck.message ?? '' });

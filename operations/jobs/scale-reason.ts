@@ -8,7 +8,7 @@ import { age } from '../../lib/terminal/age.ts';
 export function scaleLines(job: Job, nowMs: number): string[] {
   const { scale } = job.spec;
   if (!scale) return [];
-  const { reason = 'it began with so many', lastScaleTime, metrics = [] } = job.status.scale ?? {};
+  const { reason = 'initial replica count', lastScaleTime, metrics = [] } = job.status.scale ?? {};
   const since = lastScaleTime === undefined ? '' : `, since ${age(lastScaleTime, nowMs)}`;
   const active = conditionOf(job.status.conditions, 'ScalingActive');
   const limited = conditionOf(job.status.conditions, 'ScalingLimited');

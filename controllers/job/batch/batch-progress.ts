@@ -1,4 +1,7 @@
-/** Where a batch stands, and whether that is its end. Pure; read by its plan and by its status. */
+/**
+ * Computes a batch job's progress and whether it has finished. Both the batch plan and the job status use the
+ * result. Pure functions.
+ */
 import { parseRanges, sizeOfRanges } from '../../../api/kinds/jobs/index-ranges.ts';
 import { isWorkQueue, wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
@@ -11,22 +14,22 @@ export const retryPolicy: RetryPolicy = { freeFailures: 0 };
 
 export interface BatchProgress {
   completed: Set<number>;
-  /** Indexes that are not tried again. */
+  /** Indexes that have failed permanently and are not retried. */
   givenUp: Set<number>;
-  /** Failed attempts, over all indexes. */
+  /** The total number of failed attempts across all indexes. */
   failures: number;
-  /** Containers of live tasks that failed and were started again. */
+  /** The number of times that containers in live tasks failed and were restarted. */
   failedRuns: number;
-  /** A rule says that the whole job fails: why. */
+  /** The failure message, if a podFailurePolicy rule with action FailJob has matched. */
   fatal?: string;
-  /** Some of its tasks may still run. */
+  /** Whether any of the job's tasks may still be running. */
   isActive: boolean;
 }
 
 export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgress {
   const { spec, status } = job;
   const { backoffLimitPerIndex = Number.POSITIVE_INFINITY } = spec;
-  // A work queue may have had more tasks than it wants now.
+  // Do not limit indexes for a work queue job: its parallelism may have been higher earlier.
   const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : wantedTasks(job);
   const completed = parseRanges(status.completedIndexes ?? '', below);
   const givenUp = parseRanges(status.failedIndexes ?? '', below);
@@ -63,7 +66,7 @@ export function outcomeOf(
   const { backoffLimit = 6, activeDeadlineSeconds } = job.spec;
   const isQueue = isWorkQueue(job.spec);
   if (isQueue ? completed.size > 0 && !isActive : completed.size >= wantedTasks(job)) {
-    const message = isQueue ? 'A task succeeded, and all have ended.' : 'Every index succeeded.';
+    const message = isQueue ? 'A task succeeded and all tasks have terminated.' : 'All indexes succeeded.';
     return { type: 'Complete', reason: 'CompletionsReached', message };
   }
   if (fatal !== undefined) return { type: 'Failed', reason: 'PodFailurePolicy', message: fatal };
@@ -73,7 +76,7 @@ export function outcomeOf(
     return { type: 'Failed', reason: 'BackoffLimitExceeded', message };
   }
   if (deadlineMs !== undefined && deadlineMs <= nowMs) {
-    const message = `Active for longer than ${activeDeadlineSeconds} seconds.`;
+    const message = `The job ran longer than its deadline of ${activeDeadlineSeconds} seconds (activeDeadlineSeconds).`;
     return { type: 'Failed', reason: 'DeadlineExceeded', message };
   }
   return indexOutcome(job, progress) ?? earlySuccess(job, progress);
@@ -91,7 +94,7 @@ function indexOutcome(job: Job, { completed, givenUp }: BatchProgress): Outcome 
   return isOver ? { type: 'Failed', reason: 'FailedIndexes', message } : undefined;
 }
 
-/** `successPolicy`: enough has succeeded. */
+/** Returns a Complete outcome if the succeeded indexes satisfy a `successPolicy` rule. */
 function earlySuccess({ spec }: Job, { completed }: BatchProgress): Outcome | undefined {
   const rules = spec.successPolicy?.rules ?? [];
   const met = rules.findIndex(({ succeededIndexes, succeededCount }) => {

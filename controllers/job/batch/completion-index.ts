@@ -1,4 +1,7 @@
-/** What tells a task of an Indexed job its index, where programs made for Kubernetes look for it. */
+/**
+ * Exposes the completion index to the tasks of an Indexed job through the same label, annotation, environment
+ * variable and hostname that Kubernetes uses.
+ */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { memberHostName } from '../../../api/kinds/tasks/task-address.ts';
 import type { Draft } from '../../../client/client.ts';

@@ -1,4 +1,4 @@
-/** `podFailurePolicy`: what the failure of a task means for its job. Pure. */
+/** Evaluates `podFailurePolicy` to decide how a failed task affects its job. Pure functions. */
 import type { FailureRule } from '../../../api/kinds/jobs/batch-policies.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../../api/kinds/tasks/task-phase.ts';
@@ -6,11 +6,14 @@ import { conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
 
 interface Verdict {
   action: FailureRule['action'];
-  /** In Kubernetes' words. */
+  /** Describes the matched rule, using the same wording as Kubernetes. */
   message: string;
 }
 
-/** By the first rule that fits; undefined: by none. */
+/**
+ * Returns the result of the first podFailurePolicy rule that matches the failed task, or undefined if none
+ * matches.
+ */
 export function verdictOn({ spec }: Job, task: Task): Verdict | undefined {
   if (!spec.podFailurePolicy || task.status.phase !== 'Failed') return undefined;
   for (const [index, rule] of spec.podFailurePolicy.rules.entries()) {
@@ -22,7 +25,10 @@ export function verdictOn({ spec }: Job, task: Task): Verdict | undefined {
   return undefined;
 }
 
-/** Whether a failure says nothing about the next attempt. */
+/**
+ * Returns whether a task's failure is ignored when counting retries: an Ignore rule matches, or no rule
+ * matches and the task was disrupted.
+ */
 export function isExcused(job: Job, task: Task): boolean {
   const verdict = verdictOn(job, task);
   return verdict ? verdict.action === 'Ignore' : isConditionTrue(task.status.conditions, disruptionCondition);

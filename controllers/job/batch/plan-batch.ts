@@ -1,9 +1,10 @@
 /**
- * A batch: every index 0 … completions-1 has to succeed once. Decides which attempts to start and to
- * end, until the whole is over (batch-progress.ts).
+ * Plans a batch job, in which every index from 0 to completions-1 must succeed once. Decides which attempts
+ * to start and which to delete until the job finishes (see batch-progress.ts).
  *
- * Invariants: an index that succeeded or is given up never runs again; at most `parallelism` live tasks, and no more than its queue lets in; succeeded tasks
- * and the last failed attempt of each index stay until the job goes (their logs are what people want).
+ * Invariants: an index that has succeeded or failed permanently never runs again. The number of live tasks
+ * never exceeds `parallelism` or the number that the queue has admitted. Succeeded tasks and the last failed
+ * attempt of each index are retained until the job is deleted, so that users can read their logs.
  */
 import { admittedTasks, deadlineOf, isWorkQueue, wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
@@ -40,13 +41,16 @@ export function planBatch(job: Job, facts: readonly TaskFacts[], nowMs: number):
 
 type IndexTest = (index: number) => boolean;
 
-/** Which indexes have still to succeed. */
+/** Returns a predicate for the indexes that still need to succeed. */
 function isOpenIn(job: Job, { completed, givenUp }: BatchProgress): IndexTest {
   const wanted = wantedTasks(job);
   return (index) => index < wanted && !completed.has(index) && !givenUp.has(index);
 }
 
-/** Indexes whose last attempt is told to end, where the next one has to wait for that. */
+/**
+ * Returns the indexes whose previous attempt is still terminating. With podReplacementPolicy Failed, the next
+ * attempt must wait for it.
+ */
 function slotsThatEnd(job: Job, slots: ReadonlyMap<number, Slot>): ReadonlySet<number> {
   if (job.spec.podReplacementPolicy !== 'Failed') return new Set();
   const ending = [...slots.values()].filter(({ live, tasks }) => {
@@ -55,7 +59,10 @@ function slotsThatEnd(job: Job, slots: ReadonlyMap<number, Slot>): ReadonlySet<n
   return new Set(ending.map(({ index }) => index));
 }
 
-/** Live tasks that are not needed (any more), and failed attempts before the last failed one. */
+/**
+ * Returns deletions for live tasks that are no longer needed, and for all but the latest failed attempt of
+ * each index.
+ */
 function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteTask[] {
   const deletions: DeleteTask[] = [];
   for (const { index, live, tasks } of slots.values()) {
@@ -67,7 +74,10 @@ function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteT
   return deletions;
 }
 
-/** Slots with a task at work, those first that are to stay when there are too many. */
+/**
+ * Returns the unfinished indexes that have a live task, ordered so that the ones to keep in a scale-down come
+ * first.
+ */
 function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot[] {
   const started = ({ live }: Slot): number =>
     Number(live.some(({ task }) => task.status.phase === 'Running'));
@@ -77,7 +87,7 @@ function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot
 }
 
 function startable(job: Job, slots: ReadonlyMap<number, Slot>, progress: BatchProgress): Slot[] {
-  // The first success of a work queue says that there is no work left to start.
+  // In a work queue job, the first success means that the queue is empty, so no more tasks start.
   if (isWorkQueue(job.spec) && progress.completed.size > 0) return [];
   const isOpen = isOpenIn(job, progress);
   const startable: Slot[] = [];

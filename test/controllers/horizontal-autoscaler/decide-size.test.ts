@@ -49,14 +49,14 @@ describe('a job that scales', () => {
     });
     expect(scale).toEqual({
       replicas: 3,
-      reason: 'cpu was 90%, and is to be 60%',
+      reason: 'cpu was 90% (target 60%)',
       lastScaleTime: '2030-01-01T00:00:00Z',
       metrics: [{ name: 'cpu', current: '90%', target: '60%' }],
     });
     expect(conditions['ScalingActive']).toEqual({
       status: 'True',
       reason: 'ValidMetricFound',
-      message: 'its size follows cpu',
+      message: 'the replica count is calculated from cpu',
     });
   });
 
@@ -67,7 +67,7 @@ describe('a job that scales', () => {
       status: { type: 'Pods', pods: { metric: { name: 'rps' }, current } } as const,
     };
     const { scale } = decide(jobOf({ max: 9, perReplica: { rps: '5' } }), { answers: [told] });
-    expect(scale.reason).toBe('rps was 19.3, and is to be 5');
+    expect(scale.reason).toBe('rps was 19.3 (target 5)');
   });
 
   it('keeps its size while nobody knows what its tasks use, and says so', () => {
@@ -83,7 +83,7 @@ describe('a job that scales', () => {
     const asleep = decide(job, { answers: [asks(1, 0)], idleMs: 300_000 }).scale;
     expect(asleep).toEqual({
       replicas: 0,
-      reason: 'nobody connected for 5m',
+      reason: 'no client connected for 5m',
       lastScaleTime: '2030-01-01T00:00:00Z',
     });
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: asleep })).scale).toMatchObject(asleep);
@@ -95,7 +95,7 @@ describe('a job that scales', () => {
   });
 
   it('says when new limits gave it another size', () => {
-    const scale = { replicas: 0, reason: 'nobody connected for 5m' };
+    const scale = { replicas: 0, reason: 'no client connected for 5m' };
     expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { answers: [asks(2)] }).scale).toMatchObject({
       replicas: 2,
       reason: 'spec.scale.min or spec.scale.max changed',
@@ -116,7 +116,7 @@ describe('a job that scales', () => {
     };
     const job = jobOf({ max: 9, cpu: '80%', perReplica: { rps: '5' } }, { scale: { replicas: 4 } });
     expect(decide(job, { answers: [asks(1, 3), quiet] }).scale.reason).toBe(
-      'cpu was 3%, and is to be 80%; rps was 0, and is to be 5',
+      'cpu was 3% (target 80%); rps was 0 (target 5)',
     );
   });
 

@@ -86,8 +86,8 @@ test('a gauge below 0 or beyond all numbers is unknown, and not a task without w
   const answers = ['load{a="1"} 3\nload{a="2"} 4', 'load -1', 'load{a="1"} 1e308\nload{a="2"} 1e308'];
   expect(await valuesOf('load', answers)).toEqual([
     7,
-    'web-0-0 says that it is -1',
-    'web-0-0 says that it is Infinity',
+    'task web-0-0 reports the invalid value -1',
+    'task web-0-0 reports the invalid value Infinity',
   ]);
 });
 

@@ -173,7 +173,7 @@ test('a job whose queue is not there says so, and begins when it is', async () =
   plane.startControllers();
   await createJob('a', 'late');
   await vi.waitFor(async () => {
-    const message = 'There is no queue late, or it has not decided yet.';
+    const message = 'Queue late does not exist or has not processed this job yet.';
     expect((await jobNamed('a')).status.conditions).toContainEqual(expect.objectContaining({ message }));
   }, patience);
   await createQueue('late', {});
