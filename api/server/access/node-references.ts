@@ -1,6 +1,7 @@
 /**
- * Which namespaces, ConfigMaps and Secrets a node may read: those that tasks bound to it, and not over, refer to; of what they were before, only
- * what such a task has.
+ * Determines which namespaces, ConfigMaps and Secrets a node may read: those referenced by non-terminal tasks
+ * bound to the node. A node may read a historical revision of a ConfigMap or Secret only if such a task is
+ * pinned to that revision.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -16,17 +17,20 @@ interface Reference {
   plural: string;
   namespace: string | undefined;
   name: string;
-  /** A revision of the past. */
+  /** The historical revision that the node requests, if any. */
   asOf?: number | undefined;
 }
 
-/** Looked up in the watch cache. The nodes of tasks are indexed with them, so only a node's own are parsed. */
+/**
+ * Returns whether the node may read the object because one of its tasks references it. Uses the watch cache,
+ * which indexes tasks by node name, so only the node's own tasks are parsed.
+ */
 export function isReferencedFrom(
   { cache, kinds }: { cache: WatchCache; kinds: KindTable },
   node: string,
   { plural, namespace, name, asOf }: Reference,
 ): boolean {
-  // What is there may be for everybody.
+  // ConfigMaps in kube-public are meant to be readable by all clients.
   if (namespace === publicNamespace && plural === 'configmaps') return true;
   const isNamespace = plural === 'namespaces';
   if (isNamespace && name === systemNamespace) return true;

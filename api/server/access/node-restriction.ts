@@ -1,7 +1,7 @@
 /**
- * What a node agent may touch, once the object is known: its own Node and Lease, tasks bound to it, the
- * namespaces, ConfigMaps and Secrets these refer to, and its own events. A stolen node credential is worth that node's tasks and nothing more (NodeRestriction of
- * Kubernetes).
+ * The equivalent of the Kubernetes NodeRestriction admission plugin. It limits a node agent to its own Node,
+ * Lease and Events, the tasks bound to it, and the namespaces, ConfigMaps and Secrets that those tasks
+ * reference. A stolen node credential therefore compromises only that node's tasks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -20,15 +20,21 @@ import type { Verb } from './authorize.ts';
 export interface Change {
   verb: Verb;
   subresource?: string;
-  /** What is to be stored; absent for get and delete. */
+  /** The new object to be stored. Unset for get and delete. */
   object?: AnyObject;
-  /** What is stored now; absent for create. */
+  /** The currently stored object. Unset for create. */
   old?: AnyObject;
-  /** Whether a task bound to the node refers to the object; looked up only when that matters. */
+  /**
+   * Returns whether a task bound to the node references the object. It is a function so that the lookup runs
+   * only when needed.
+   */
   isReferenced?: (node: string) => boolean;
 }
 
-/** Labels an agent may set on its own Node: what it knows of its machine. All others are the operators'. */
+/**
+ * The labels that a node agent may change on its own Node; they describe the machine. Only operators may
+ * change other labels.
+ */
 const ownLabels = new Set([
   'kubernetes.io/hostname',
   'kubernetes.io/os',
@@ -39,12 +45,15 @@ const ownLabels = new Set([
   ...Object.keys(renamedLabels),
   cpuPolicyLabel,
 ]);
-/** Prefixes that say something about trust or isolation: never an agent's to set. */
+/** Label prefixes that are used for trust or isolation decisions. A node agent may never set them. */
 const restrictedPrefixes = ['node-restriction.kubernetes.io/', 'node-role.kubernetes.io/'];
 
 const eventVerbs: readonly Verb[] = ['get', 'create', 'update', 'patch'];
 
-/** Why the user, being a node, may not do this; undefined when it may, or is no node. */
+/**
+ * Returns the reason to deny a node's request, or undefined if the request is allowed or the user is not a
+ * node.
+ */
 export function nodeRefusal(user: User, kind: AnyKind, change: Change): string | undefined {
   const node = nodeNameOf(user);
   if (node === undefined || isAdmin(user)) return undefined;
@@ -54,7 +63,7 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
-        : 'of jobs, a node may only say that somebody wants to reach them';
+        : 'a node may only access jobs to report incoming traffic (create jobs/demand)';
     case '/persistentvolumes':
       return volumeRefusal(node, change);
     case '/nodes':
@@ -65,7 +74,7 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
     case '/secrets':
       return change.verb === 'get' && change.isReferenced?.(node)
         ? undefined
-        : `a node may only read ${kind.plural} that tasks bound to it refer to`;
+        : `a node may only read ${kind.plural} that are referenced by tasks bound to it`;
     case '/namespaces':
       return change.verb === 'get' && change.isReferenced?.(node)
         ? undefined
@@ -81,11 +90,11 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
     case '/events':
       return eventRefusal(node, change);
     default:
-      return `a node may not touch ${kind.plural}`;
+      return `a node may not access ${kind.plural}`;
   }
 }
 
-/** A recorder reads and changes only the events that it created, to raise their count. */
+/** Restricts a node to its own Events. Its event recorder reads and updates them to increment their count. */
 function eventRefusal(node: string, { verb, old }: Change): string | undefined {
   if (!eventVerbs.includes(verb)) return 'a node may only record events';
   return !old || (old as unknown as Event).source?.host === node
@@ -107,7 +116,10 @@ function taskRefusal(node: string, { verb, object, old, subresource }: Change): 
   return undefined;
 }
 
-/** Whose certificate it may have is decided by who approves. */
+/**
+ * Restricts a node to creating CertificateSigningRequests for the node and service signers, and to reading
+ * its own requests. The approver checks which identity the node may obtain a certificate for.
+ */
 function signingRefusal(node: string, { verb, object, old }: Change): string | undefined {
   const { nodeClient, nodeServer } = kubernetesSigners;
   const isForNodes = [nodeClient, nodeServer, serviceSigner].some(
@@ -115,7 +127,7 @@ function signingRefusal(node: string, { verb, object, old }: Change): string | u
   );
   if (verb === 'create' && isForNodes) return undefined;
   if (verb === 'get' && old?.spec?.['username'] === `${nodeUserPrefix}${node}`) return undefined;
-  return 'a node may only ask for certificates of its own and of its tasks';
+  return 'a node may only request certificates for itself and its tasks, and read its own requests';
 }
 
 function volumeRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
@@ -152,16 +164,21 @@ function onlyFinalizersDiffer(object?: AnyObject, old?: AnyObject): boolean {
 
 function nodeObjectRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
   const name = (object ?? old)?.metadata.name;
-  if (name !== node || (old && old.metadata.name !== node)) return 'this is another node';
+  if (name !== node || (old && old.metadata.name !== node))
+    return 'a node may only access its own Node object';
   if (verb === 'delete' || verb === 'deletecollection') return 'a node may not delete itself';
   if (object === undefined || subresource === 'status') return undefined;
-  // The garbage collector would delete it for the node, which could then join with other labels.
+  // With an owner reference, a node could make the garbage collector delete its Node, and then register again
+  // with different labels.
   if (!isDeepStrictEqual(object.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? []))
-    return 'a node may not change its owners';
+    return 'a node may not change its own metadata.ownerReferences';
   return labelRefusal(object, old) ?? (old ? specRefusal(object, old) : undefined);
 }
 
-/** On creation an agent labels its Node freely (`--labels`), short of the restricted prefixes. */
+/**
+ * Returns the reason to deny a label change. When it creates its Node, an agent may set any labels
+ * (`--labels`) except those with a restricted prefix. Later it may change only `ownLabels`.
+ */
 function labelRefusal(object: AnyObject, old?: AnyObject): string | undefined {
   const [next, previous] = [object.metadata.labels ?? {}, old?.metadata.labels ?? {}];
   const changed = [...new Set([...Object.keys(next), ...Object.keys(previous)])].filter(
@@ -176,8 +193,8 @@ function labelRefusal(object: AnyObject, old?: AnyObject): string | undefined {
 }
 
 /**
- * Cordon and taints are decisions about a node, not of it; it may only keep more tasks away from itself, and say once where
- * its tasks have their addresses from: others make routes of that.
+ * Returns the reason to deny a change to a Node's spec. A node may add taints, but may not remove taints or
+ * uncordon itself. It may set its pod CIDR only once, because other nodes derive their routes from it.
  */
 function specRefusal(object: AnyObject, old: AnyObject): string | undefined {
   const { taints: next = [], ...spec } = object.spec ?? {};
@@ -195,5 +212,5 @@ function leaseRefusal(node: string, { object, old }: Change): string | undefined
   const own = touched.every(
     ({ metadata }) => metadata.name === node && metadata.namespace === nodeLeaseNamespace,
   );
-  return own && touched.length > 0 ? undefined : 'a node may only touch the lease of its own name';
+  return own && touched.length > 0 ? undefined : 'a node may only access its own Lease';
 }

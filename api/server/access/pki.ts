@@ -1,6 +1,6 @@
 /**
- * Certificates of a cluster: one certificate authority, and what it signs for servers and clients.
- * The subject is the identity: CN is the user's name, each O a group (authenticate.ts reads them back).
+ * The cluster's PKI: creates the certificate authority (CA) and issues server and client certificates. The
+ * certificate subject is the identity: the CN is the user name and each O is a group (see authenticate.ts).
  */
 import { generateKeyPairSync, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -26,7 +26,10 @@ export interface KeyPair {
 export interface CertificateRequest {
   commonName: string;
   organizations?: readonly string[];
-  /** Subject alternative names: IP addresses and host names, told apart by their form. */
+  /**
+   * Subject alternative names. Each entry is an IP address or a host name; the type is detected from its
+   * format.
+   */
   hosts?: readonly string[];
   usage: 'server' | 'client' | 'both';
   days: number;
@@ -46,7 +49,8 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
       keys,
       signingAlgorithm,
       extensions: [
-        // Servers have authorities of their own under it, and sign others.
+        // No path length limit: each server has an intermediate CA under this root, and signs the
+        // intermediate CAs of further servers.
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
         await x509.SubjectKeyIdentifierExtension.create(keys.publicKey, false, webcrypto),
@@ -57,13 +61,16 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
   return { certPem: certificate.toString('pem'), keyPem: await privateKeyPem(x509, keys) };
 }
 
-/** What tokens of service accounts are signed with: P-256, PEM in PKCS#8. */
+/** Generates a key for signing service account tokens: P-256, as PKCS#8 PEM. */
 export function createTokenKey(): string {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: keyAlgorithm.namedCurve });
   return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
 }
 
-/** `certPem` of the result is followed by those of the authorities between it and the root, if there are any. */
+/**
+ * Issues a certificate signed by `authority`. The returned `certPem` holds the new certificate, followed by
+ * any intermediate CA certificates.
+ */
 export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {
   const x509 = await loadX509();
   const issuer = new x509.X509Certificate(certificatesIn(authority.certPem)[0] ?? '');
@@ -111,8 +118,10 @@ function validity(days: number): { notBefore: Date; notAfter: Date } {
 }
 
 async function importSigningKey(x509: X509, keyPem: string): Promise<webcrypto.CryptoKey> {
-  // The file may have the certificate too (client/access/identity-files.ts).
+  // Skip to the key, because the PEM file may also contain the certificate (see
+  // client/access/identity-files.ts).
   const [der] = x509.PemConverter.decode(keyPem.slice(Math.max(0, keyPem.indexOf('-----BEGIN PRIVATE KEY'))));
-  if (der === undefined) throw new ApiError('BadRequest', 'the key of the certificate authority is not PEM');
+  if (der === undefined)
+    throw new ApiError('BadRequest', "the certificate authority's private key is not in PEM format");
   return webcrypto.subtle.importKey('pkcs8', der, keyAlgorithm, false, ['sign']);
 }

@@ -1,6 +1,7 @@
 /**
- * Nodes that were taken out of the cluster for good. What is remembered of each is when: certificates that it had by then
- * say nothing any more, and a machine that joins later under its name has a newer one.
+ * Tracks nodes that were permanently removed from the cluster. The removal time is recorded, and certificates
+ * issued to the node up to that time are rejected. A machine that joins later under the same name gets a
+ * newer certificate, which is accepted.
  */
 
 import { wasIssuedBy } from '../../kinds/access/revocations.ts';
@@ -13,7 +14,7 @@ import type { Authenticator } from './authenticate.ts';
 
 const key = 'removedAt';
 
-/** A ConfigMap of kube-system for each. */
+/** Returns the ConfigMap in kube-system that records the removal of a node. */
 export function removalOf(node: string, removedAt: string) {
   return {
     metadata: { name: removalName(node), namespace: systemNamespace },
@@ -25,7 +26,7 @@ export const removalPrefix = 'removed-node-';
 
 const removalName = (node: string): string => removalPrefix + node;
 
-/** Refuses the certificates of removed nodes; all others go on to `authenticator`. */
+/** Wraps an authenticator so that it rejects the certificates of removed nodes. */
 export function withoutRemovedNodes(authenticator: Authenticator, cache: WatchCache): Authenticator {
   return {
     authenticate(credentials) {
@@ -36,7 +37,7 @@ export function withoutRemovedNodes(authenticator: Authenticator, cache: WatchCa
         if (removal && wasIssuedBy(validFromMs, removal.fact(removedAtMs)))
           throw new ApiError(
             'Unauthorized',
-            `node ${node} was removed from the cluster: it may join again with a token`,
+            `node ${node} was removed from the cluster; join it again with a bootstrap token`,
           );
       }
       return authenticator.authenticate(credentials);

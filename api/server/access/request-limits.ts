@@ -1,6 +1,7 @@
 /**
- * Runs each request in a lane of http/overload.ts. Tenants, administrators and system components never share a lane,
- * so no load from tenants can keep the other two out (docs/security/tenant-limits.md).
+ * Assigns each request to a lane, which is a separate concurrency limit (see http/overload.ts). Tenants,
+ * administrators and system components never share a lane, so tenant load cannot lock out administrators or
+ * system components (docs/security/tenant-limits.md).
  */
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import type { InFlightLimits, Lane } from '../http/overload.ts';
@@ -41,7 +42,10 @@ export class RequestLimits {
     return holdUntilSent(this.#lanes.enter(lane, tenant), request, handle);
   }
 
-  /** The API server passes `/ui` on without authenticating it, so the client's address stands for the tenant. */
+  /**
+   * Runs a dashboard request under the concurrency limits. The API server proxies `/ui` without
+   * authenticating it, so the client's address is used as the tenant.
+   */
   runDashboard(request: ApiRequest, handle: Handler): Promise<ApiResponse> {
     const lane = request.mayUpgrade ? 'stream' : 'dashboard';
     return holdUntilSent(this.#lanes.enter(lane, `address ${request.remoteAddress}`), request, handle);
@@ -62,18 +66,26 @@ export class RequestLimits {
   }
 }
 
-/** Heartbeats, elections and node reports have a lane of their own, so that load never looks like failed nodes. */
+/**
+ * Returns the dedicated lane (concurrency limit) for node requests and cluster Leases, if the request is one
+ * of these. Heartbeats and leader election are isolated so that overload does not make nodes appear to have
+ * failed.
+ */
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
   if (nodeNameOf(user) !== undefined)
-    // Tenants' tasks cause events on all nodes at once. Agents use transactions only to batch events.
+    // Events use a separate lane because tenant workloads can trigger them on all nodes at once. Node agents
+    // use transactions only to batch Events.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
   const isClusterLease =
     resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);
   return isClusterLease ? 'system' : undefined;
 }
 
-/** A large list or a watch costs the server until its last byte, so the slot is held until then. */
+/**
+ * Runs the handler and holds its concurrency slot until the response is fully sent, because a large list or a
+ * watch uses server resources until then.
+ */
 async function holdUntilSent(
   release: () => void,
   request: ApiRequest,

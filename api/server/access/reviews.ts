@@ -1,7 +1,8 @@
 /**
- * What may I do, and who am I: authorization.k8s.io and authentication.k8s.io self reviews, answered from
- * the same table that decides (`kubectl auth can-i`, `auth can-i --list`, `auth whoami`); and the same of others, for
- * programs that have the cluster decide who may use them. Nothing is stored.
+ * The review APIs of authorization.k8s.io and authentication.k8s.io. Self-reviews serve `kubectl auth can-i`,
+ * `auth can-i --list` and `auth whoami`. TokenReviews and SubjectAccessReviews serve programs that delegate
+ * authentication and authorization to the cluster. Reviews use the same rules as real requests and are never
+ * stored.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -17,7 +18,7 @@ export interface ReviewKind {
   version: string;
   kind: string;
   plural: string;
-  /** Asked in a namespace, about what is in it. */
+  /** Whether the review is namespaced, and so covers only resources in its namespace. */
   namespaced?: true;
 }
 
@@ -72,11 +73,14 @@ export function reviewKindOf(
 interface Asker {
   user: User;
   grants: Pick<Grants, 'of'>;
-  /** Of a review in a namespace. */
+  /** The namespace of the request. Set only for a namespaced review. */
   namespace?: string | undefined;
 }
 
-/** The review with its status filled in (201 Created). `body` is decoded JSON. Throws ApiError BadRequest. */
+/**
+ * Evaluates a review and returns it with its status filled in, as the body of a 201 response. `body` is
+ * decoded JSON. Throws ApiError BadRequest.
+ */
 export function answerReview(
   review: ReviewKind,
   body: unknown,
@@ -113,7 +117,10 @@ function statusOf({ kind }: ReviewKind, spec: JsonObject, asker: Asker): JsonObj
     : { allowed: false, ...(decision.reason === '' ? {} : { reason: decision.reason }) };
 }
 
-/** Who may ask in one namespace learns nothing of others. */
+/**
+ * Rejects a LocalSubjectAccessReview that queries another namespace. Permission to review one namespace must
+ * not reveal anything about others.
+ */
 function requireNamespace({ resourceAttributes }: JsonObject, namespace: string | undefined): void {
   if (!isJsonObject(resourceAttributes) || resourceAttributes['namespace'] !== namespace)
     throw new ApiError(
@@ -125,19 +132,26 @@ function requireNamespace({ resourceAttributes }: JsonObject, namespace: string 
 function namedIn({ user: name = '', groups = [] }: JsonObject): User {
   const isListOfNames = Array.isArray(groups) && groups.every((group) => typeof group === 'string');
   if (typeof name !== 'string' || !isListOfNames)
-    throw new ApiError('BadRequest', 'spec.user must be a name, and spec.groups a list of names');
-  if (name === '' && groups.length === 0) throw new ApiError('BadRequest', 'spec must name a user or groups');
+    throw new ApiError('BadRequest', 'spec.user must be a string, and spec.groups must be a list of strings');
+  if (name === '' && groups.length === 0)
+    throw new ApiError('BadRequest', 'at least one of spec.user and spec.groups must be specified');
   return { name, groups };
 }
 
-/** The Authorization header that a TokenReview asks about; undefined for other reviews, and for tokens of other audiences. */
+/**
+ * Returns the token of a TokenReview as an Authorization header. Returns undefined for other reviews, and if
+ * the review's audiences do not include this API server.
+ */
 export function tokenIn(body: unknown): string | undefined {
   const { token, audiences = [] } = isJsonObject(body) && isJsonObject(body['spec']) ? body['spec'] : {};
   const isForUs = Array.isArray(audiences) && (audiences.length === 0 || audiences.includes(tokenAudience));
   return typeof token === 'string' && isForUs ? `Bearer ${token}` : undefined;
 }
 
-/** Whose token it is, and whom of those who ask it is for. Says nothing about why one is not good. */
+/**
+ * Returns the status of a TokenReview: the token's user, and the requested audiences for which the token is
+ * valid. It does not reveal why a token is invalid.
+ */
 function tokenStatus({ token, audiences }: JsonObject, authenticator: Authenticator): JsonObject {
   const asked = audiences ?? [];
   if (!isAudiences(asked))

@@ -1,4 +1,7 @@
-/** Refuses revoked client certificates, and closes the connections that they have open. The watch cache has the list. */
+/**
+ * Rejects revoked client certificates and closes their open connections. The revocation list is read from the
+ * watch cache.
+ */
 
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import { credentialsRecord, type RecordData } from '../../kinds/access/credentials-record.ts';
@@ -13,7 +16,10 @@ import type { Authenticator } from './authenticate.ts';
 export const credentialsKey = `${credentialsRecord.namespace}/${credentialsRecord.name}`;
 
 const none = new Revocations();
-/** Lets the response to the revocation itself reach an administrator who revokes the certificate in use. */
+/**
+ * The delay before the connections of a revoked certificate are closed. It lets an administrator who revokes
+ * their own certificate still receive the response.
+ */
 const closeAfterMs = 1000;
 
 function revocationsIn(cache: WatchCache): Revocations {
@@ -24,7 +30,7 @@ function readRevocations({ data }: AnyObject): Revocations {
   return new Revocations(data as RecordData | undefined);
 }
 
-/** All other credentials go on to `authenticator`. */
+/** Wraps an authenticator so that it rejects revoked client certificates. */
 export function withoutRevoked(authenticator: Authenticator, cache: WatchCache): Authenticator {
   return {
     authenticate(credentials) {
@@ -35,7 +41,10 @@ export function withoutRevoked(authenticator: Authenticator, cache: WatchCache):
   };
 }
 
-/** Calls `onChange` whenever the credentials record may have changed. Returns the function that unsubscribes. */
+/**
+ * Calls `onChange` whenever the credentials ConfigMap (revocations and rotations) may have changed. Returns a
+ * function that unsubscribes.
+ */
 export function onCredentialsChange(cache: WatchCache, onChange: () => void): () => void {
   return cache.kind(names.ConfigMap).subscribe({
     onEvent: ({ object }) => {
@@ -45,7 +54,10 @@ export function onCredentialsChange(cache: WatchCache, onChange: () => void): ()
   });
 }
 
-/** Ends the watches, followed logs and streams of a certificate when it is revoked. */
+/**
+ * Closes the connections of a client certificate when it is revoked, which terminates its watches, followed
+ * logs and streams.
+ */
 export function closeRevokedConnections(
   { cache, clock }: { cache: WatchCache; clock: Clock },
   listeners: readonly { connections: ClientConnections }[],

@@ -1,9 +1,12 @@
-/** The files of `--pki-dir`: who the API server is, to its clients and to node agents. */
+/**
+ * Reads the API server's TLS files from `--pki-dir`: its serving certificate, and the client certificate that
+ * it presents to node agents.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../meta/api-error.ts';
 
-/** PEM by name of the file. */
+/** The PEM contents of the API server's TLS files, keyed by file name. */
 export interface ServerFiles {
   'ca.crt': string;
   'apiserver.crt': string;
@@ -20,7 +23,7 @@ const fileNames = [
   'apiserver-client.key',
 ];
 
-/** Throws ApiError BadRequest naming the file that cannot be read. */
+/** Reads the TLS files. Throws ApiError BadRequest with the path of any file that cannot be read. */
 export async function readServerFiles(directory: string): Promise<ServerFiles> {
   const entries = await Promise.all(
     fileNames.map(async (name) => [name, await readPki(directory, name)] as const),
@@ -34,7 +37,7 @@ export async function readPki(directory: string, name: string): Promise<string> 
     return await readFile(path, 'utf8');
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    throw new ApiError('BadRequest', `${path} ${isMissing ? 'is not there' : 'cannot be read'}`, {}, error);
+    throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);
   }
 }
 
@@ -42,12 +45,14 @@ export function certificatesIn(files: ServerFiles): Record<string, string> {
   return Object.fromEntries(Object.entries(files).filter(([name]) => name.endsWith('.crt')));
 }
 
-/** As whom it listens. */
+/**
+ * Returns the TLS options for the API server's listener: its serving certificate and key, and the client CA.
+ */
 export function listenerIdentity(files: ServerFiles) {
   return { cert: files['apiserver.crt'], key: files['apiserver.key'], clientCa: files['ca.crt'] };
 }
 
-/** As whom it calls node agents. */
+/** Returns the TLS client options with which the API server connects to node agents. */
 export function callerIdentity(files: ServerFiles) {
   return { cert: files['apiserver-client.crt'], key: files['apiserver-client.key'], ca: files['ca.crt'] };
 }

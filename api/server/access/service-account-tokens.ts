@@ -1,8 +1,10 @@
 /**
- * Tokens of service accounts: JWTs (ES256) signed with the cluster's key for them and good for this API alone.
+ * Issues and verifies service account tokens: ES256 JWTs signed with the cluster's token signing key. By
+ * default their audience is this API server.
  *
- * Invariant: a token opens something only while it is in its time and the account of that uid exists, and so does the
- * task or the Secret it is bound to, if any; whoever deletes the account ends all its tokens.
+ * Invariant: a token is accepted only within its validity period, and only while its ServiceAccount (with the
+ * same UID) and any task or Secret that it is bound to still exist. Deleting a ServiceAccount therefore
+ * revokes all its tokens.
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
@@ -13,14 +15,17 @@ import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { createTokenKey } from './pki.ts';
 
-/** What this API is called in tokens that are for it. */
+/** The audience (`aud` claim) that identifies this API server. */
 export const tokenAudience = 'gantry';
 export const maxAudiences = 10;
 const issuer = 'gantry';
-/** Clocks of several API servers may differ by so much. */
+/** The clock skew that is tolerated between API servers. */
 const skewSeconds = 10;
 const pemBlock = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
-/** By their claims. */
+/**
+ * The kinds of object that a token can be bound to, keyed by their field name in the token's `kubernetes.io`
+ * claim.
+ */
 const boundKinds = { pod: names.Task, secret: names.Secret };
 const shape = /^([\w-]{1,500})\.([\w-]{1,3000})\.([\w-]{86})$/;
 
@@ -30,7 +35,10 @@ export interface Account {
   uid: string;
 }
 
-/** What the token ends with, in the namespace of the account: the task whose programs have it, or the Secret it is in. */
+/**
+ * The object that a token is bound to: the task that uses the token, or the Secret that stores it. The object
+ * is in the ServiceAccount's namespace, and deleting it revokes the token.
+ */
 export interface BoundTask {
   name: string;
   uid: string;
@@ -45,26 +53,31 @@ export interface TokenTerms {
 
 export interface IssuedToken {
   token: string;
-  /** When it ends to be one, milliseconds since the epoch. */
+  /** The expiry time of the token, in milliseconds since the epoch. */
   expiresMs: number;
 }
 
-/** P-256 keys in PEM; servers share them, or tell each other their public halves (api/server/reconcilers/token-keys.ts). */
+/**
+ * The PEM-encoded P-256 keys for service account tokens. API servers either share the same keys or publish
+ * their public keys to each other (api/server/reconcilers/token-keys.ts).
+ */
 export interface TokenKeys {
-  /** Private: signs. */
+  /** The private key that signs new tokens. */
   signing: string;
-  /** Public, one after another: of keys that signed before, whose tokens are still good. */
+  /** The concatenated public keys of previous signing keys, whose tokens are still accepted. */
   former?: string;
-  /** The id of the rotation that generated `signing`; absent or 0: none. */
+  /**
+   * The ID of the key rotation that generated `signing`. Unset or 0 if the key did not come from a rotation.
+   */
   rotation?: number;
 }
 
 interface OwnKeys {
   keys: TokenKeys;
   privateKey: KeyObject;
-  /** Of the tokens that it signs. */
+  /** The encoded JWT header of the tokens that this key signs. */
   header: string;
-  /** Its public key and the former ones, by the header of the tokens they are good for. */
+  /** The current and previous public keys, keyed by the encoded JWT header of the tokens that they verify. */
   accepted: Map<string, KeyObject>;
 }
 
@@ -80,12 +93,12 @@ function ownKeys(keys: TokenKeys): OwnKeys {
   };
 }
 
-/** PEM. */
+/** Returns the public key of the current signing key, as PEM. */
 export function publicKeyOf({ signing }: TokenKeys): string {
   return createPublicKey(signing).export({ type: 'spki', format: 'pem' }).toString();
 }
 
-/** PEM of each. */
+/** Returns the previous public keys, one PEM string each. */
 export function formerKeysOf({ former }: TokenKeys): string[] {
   return former?.match(pemBlock) ?? [];
 }
@@ -94,12 +107,17 @@ export class ServiceAccountTokens {
   readonly #cache: WatchCache;
   readonly #clock: Clock;
   #own: OwnKeys;
-  /** Public keys of other servers, by the header of the tokens they are good for. */
+  /**
+   * The public keys of the other API servers, keyed by the encoded JWT header of the tokens that they verify.
+   */
   #others = new Map<string, KeyObject>();
-  /** When the last of the tokens that were issued here ends, milliseconds since the epoch. */
+  /** The latest expiry time of any token that this server has issued, in milliseconds since the epoch. */
   lastEndMs = 0;
 
-  /** Without keys, tokens end with this server. Throws TypeError or a crypto error when a key is none. */
+  /**
+   * If no keys are given, generates a temporary key, so tokens become invalid when this server exits. Throws
+   * a TypeError or a crypto error if a key is invalid.
+   */
   constructor({ cache, clock, keys }: { cache: WatchCache; clock: Clock; keys?: TokenKeys | undefined }) {
     this.#cache = cache;
     this.#clock = clock;
@@ -115,7 +133,10 @@ export class ServiceAccountTokens {
     this.#own = ownKeys(keys);
   }
 
-  /** From now on, tokens of these keys (PEM) are good too, and no others than these and the own. */
+  /**
+   * Replaces the set of other servers' public keys (PEM). Afterwards, only tokens signed by these keys or by
+   * this server's own keys are accepted.
+   */
   accept(publicKeys: readonly string[]): void {
     this.#others = new Map(publicKeys.map(createPublicKey).map((key) => [headerOf(key), key]));
   }
@@ -147,7 +168,10 @@ export class ServiceAccountTokens {
     return { token: `${signed}.${signature.toString('base64url')}`, expiresMs };
   }
 
-  /** Whose token this is; undefined for anything that is not good now, or not for `audience`. Never throws. */
+  /**
+   * Returns the user that a token authenticates, or undefined if the token is not currently valid for
+   * `audience`. Never throws.
+   */
   userOf(token: string, audience = tokenAudience): User | undefined {
     const claims = this.#claimsOf(token);
     const account = claims && accountOf(claims);
@@ -158,8 +182,9 @@ export class ServiceAccountTokens {
   }
 
   /**
-   * For a token that an accepted key signed: tells later, without verifying it again, whether its key was retired or its
-   * account, task or Secret deleted.
+   * Returns a function that reports whether the token has since been revoked, without verifying the signature
+   * again. A token is revoked when its key is retired or its ServiceAccount, task or Secret is deleted.
+   * Returns undefined if no accepted key signed the token.
    */
   revocationCheck(token: string): (() => boolean) | undefined {
     const claims = this.#claimsOf(token);
@@ -177,7 +202,10 @@ export class ServiceAccountTokens {
     return live?.fact(uidOf) === uid && this.#isBoundThere(claims, namespace);
   }
 
-  /** Of a token that is bound to nothing, always. */
+  /**
+   * Returns whether the task or Secret that the token is bound to still exists. Always true for an unbound
+   * token.
+   */
   #isBoundThere({ 'kubernetes.io': claim }: Record<string, unknown>, namespace: string): boolean {
     if (!isJsonObject(claim)) return true;
     return Object.entries(boundKinds).every(([field, kind]) => {
@@ -188,7 +216,11 @@ export class ServiceAccountTokens {
     });
   }
 
-  /** Only what an accepted key signed, with the one header that servers write for it: the sender chooses no algorithm. */
+  /**
+   * Verifies the signature and returns the claims, or undefined if no accepted key signed the token. The JWT
+   * header must be exactly the one that the servers generate for that key, so the client cannot choose the
+   * algorithm.
+   */
   #claimsOf(token: string): Record<string, unknown> | undefined {
     const [, header = '', payload = '', signature = ''] = shape.exec(token) ?? [];
     const publicKey = this.#keyFor(header);

@@ -6,7 +6,10 @@ import type { Grants } from './grants.ts';
 
 const components: readonly string[] = Object.values(componentNames);
 
-/** Node agents, the control plane, and add-ons that run under a service account of kube-system. */
+/**
+ * Returns whether the user is a system component: a node agent, a control plane component, or an add-on that
+ * runs under a service account in kube-system.
+ */
 export function isSystemComponent(user: User): boolean {
   return (
     components.includes(user.name) ||
@@ -15,12 +18,18 @@ export function isSystemComponent(user: User): boolean {
   );
 }
 
-/** Members of system:masters, and users whom a ClusterRoleBinding allows everything. It evaluates roles: ask last. */
+/**
+ * Returns whether the user is in system:masters or has all permissions through a ClusterRoleBinding. This
+ * evaluates RBAC, so call it after cheaper checks.
+ */
 export function isClusterAdmin(user: User, grants: Pick<Grants, 'of'>): boolean {
   return authorize({ user, verb: '*', group: '*', resource: '*' }, grants).allowed;
 }
 
-/** Whose share a request counts against. A team can create any number of service accounts, so they count as one. */
+/**
+ * Returns the tenant whose limits a request counts against. All service accounts of a namespace count as one
+ * tenant, because a team can create any number of them.
+ */
 export function tenantOf(user: User): string {
   const namespace = parseServiceAccountName(user.name)?.namespace;
   return namespace === undefined ? `user "${user.name}"` : `service accounts of namespace "${namespace}"`;

@@ -5,7 +5,10 @@ import type { Logger } from '../../../lib/logger.ts';
 import { followFiles, rereadMs } from '../../meta/certificates/certificate.ts';
 import { type Authenticator, createAuthenticator, loadTokenTable, type TokenTable } from './authenticate.ts';
 
-/** Throws when the file cannot be read at the start. Later, a file that is missing or malformed is logged and changes nothing. */
+/**
+ * Loads the token file and reloads it when it changes. Throws if the file cannot be read at startup. If it
+ * later becomes missing or malformed, the error is logged and the previous tokens stay in effect.
+ */
 export async function followTokenFile(
   file: string | undefined,
   { clock, logger }: { clock: Clock; logger: Logger },

@@ -5,17 +5,23 @@ import { join } from 'node:path';
 import { readPki } from './server-files.ts';
 import type { TokenKeys } from './service-account-tokens.ts';
 
-/** A line before the PEM, so that the key and its rotation are replaced together. */
+/**
+ * Matches the line in `sa.key` that records the rotation ID. The ID is stored in the key file so that both
+ * are replaced atomically.
+ */
 const rotationLine = /^# rotation (\d+)$/m;
 
-/** Throws ApiError BadRequest naming the file that cannot be read. */
+/** Reads the token keys. Throws ApiError BadRequest with the path of any file that cannot be read. */
 export async function readTokenKeys(directory: string): Promise<TokenKeys> {
   const signing = await readPki(directory, 'sa.key');
   const former = existsSync(join(directory, 'sa.pub')) ? await readPki(directory, 'sa.pub') : '';
   return { signing, former, rotation: Number(rotationLine.exec(signing)?.[1] ?? 0) };
 }
 
-/** sa.pub first: a server that is killed in between still accepts all tokens. */
+/**
+ * Writes the token keys. `sa.pub` is written before `sa.key`, so that a server that is killed between the two
+ * writes still accepts all existing tokens.
+ */
 export async function writeTokenKeys(
   directory: string,
   { signing, former, rotation = 0 }: TokenKeys,

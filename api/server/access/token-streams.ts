@@ -1,6 +1,7 @@
 /**
- * Ends watches, followed logs and streams whose bearer token was revoked after they began. A token that merely expires does not
- * end them, as in Kubernetes; neither does anything that happens at an OpenID Connect provider.
+ * Terminates watches, followed logs and streams whose bearer token was revoked after they started. As in
+ * Kubernetes, token expiry does not terminate them, and neither does revocation at an OpenID Connect
+ * provider.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -20,7 +21,7 @@ interface Parts {
 export class TokenStreams {
   readonly #tokens: ServiceAccountTokens;
   readonly #authenticator: Authenticator;
-  /** For each open request, whether its token is revoked by now. */
+  /** Maps each open request to a function that returns whether its token has been revoked. */
   readonly #open = new Map<ApiRequest, () => boolean>();
   readonly #loop: Loop;
 
@@ -33,7 +34,10 @@ export class TokenStreams {
     this.#loop = new Loop({ name: 'token-streams', step, intervalMs, clock, logger });
   }
 
-  /** Called with every response; it keeps only those that stay open and were authenticated by a token. */
+  /**
+   * Starts tracking a request if it is long-running and was authenticated by a bearer token. Called for every
+   * response.
+   */
   add(request: ApiRequest, response: ApiResponse): void {
     if ((Buffer.isBuffer(response.body) && !response.stream) || request.certificate) return;
     const { authorization = '' } = request.headers;

@@ -1,6 +1,7 @@
 /**
- * Secrets of type `kubernetes.io/service-account-token`: a token for programs outside of the cluster, good until its Secret
- * or its account is deleted. The server fills it in when the Secret is written, for writers who may ask for such a token.
+ * Populates Secrets of type `kubernetes.io/service-account-token`. Such a token is meant for programs outside
+ * the cluster and is valid until its Secret or ServiceAccount is deleted. The API server adds the token when
+ * the Secret is written, provided that the user may create `serviceaccounts/token`.
  */
 import { defaultNamespace, names, rootCertificates } from '../../kinds/names.ts';
 import type { ConfigMap, Secret } from '../../kinds/resources.ts';
@@ -12,10 +13,10 @@ import type { Call } from '../call.ts';
 const tokenType = 'kubernetes.io/service-account-token';
 const accountName = 'kubernetes.io/service-account.name';
 const accountUid = 'kubernetes.io/service-account.uid';
-/** For as long as anybody will ask. */
+/** The token lifetime: 100 years, so that in practice it never expires. */
 const seconds = 100 * 365 * 24 * 3600;
 
-/** Changes the Secret it is given, which has its uid already. */
+/** Adds a service account token to the Secret in place. The Secret must already have its UID. */
 export function fillAccountSecret(call: Call, object: AnyObject): void {
   const secret = object as unknown as Secret;
   const { namespace = '', uid = '', name: secretName, annotations = {} } = secret.metadata;
@@ -26,12 +27,14 @@ export function fillAccountSecret(call: Call, object: AnyObject): void {
   const { group, plural: resource } = names.ServiceAccount;
   const asked = { user, verb: 'create', group, resource, subresource: 'token', namespace, name };
   const problem = !account
-    ? 'is not there: write the Secret again when it is'
+    ? 'does not exist; create it, then update the Secret'
     : authorize(asked, backend.grants).allowed
       ? undefined
-      : 'gives its tokens only to those who may create serviceaccounts/token';
+      : 'requires permission to create serviceaccounts/token, which you do not have';
   if (problem !== undefined || !account?.uid) {
-    call.warnings.push(`the Secret gets no token: service account ${JSON.stringify(name)} ${problem}`);
+    call.warnings.push(
+      `no token was added to the Secret: service account ${JSON.stringify(name)} ${problem}`,
+    );
     return;
   }
   const { token } = backend.tokens.issue(
@@ -47,7 +50,8 @@ export function fillAccountSecret(call: Call, object: AnyObject): void {
 
 function certificateOf({ backend }: Call, namespace: string): Record<string, string> {
   const maps = backend.cache.kind(names.ConfigMap);
-  // That of a new namespace may not be there yet; all are alike.
+  // A new namespace may not have its root CA ConfigMap yet. All copies are identical, so fall back to the one
+  // in the default namespace.
   const live = [namespace, defaultNamespace]
     .map((each) => maps.get(`${each}/${rootCertificates}`))
     .find(Boolean);

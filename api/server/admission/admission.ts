@@ -1,6 +1,6 @@
 /**
- * Rules that need more than the object itself: who writes it, and what else exists. Runs after validation,
- * for every write of every kind.
+ * Built-in admission: checks that depend on the requesting user or on other objects, not only on the object
+ * itself. Runs after validation, for every write of every kind.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -43,10 +43,13 @@ import { admitSecretUse } from './secret-use.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
 
-/** Kinds of which LimitRanges speak. */
+/** The kinds that LimitRanges apply to. */
 const limited = [names.Task, names.PersistentVolumeClaim].map(kindId);
 
-/** Throws ApiError Forbidden or Invalid. May fill in fields of a new object. */
+/**
+ * Runs the built-in admission checks on a write, and may set default values on a new object. Throws ApiError
+ * Forbidden or Invalid.
+ */
 export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served, verb, path } = call;
   const refusal = nodeRefusal(user, served.kind, {
@@ -91,7 +94,10 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     call.backend.quotas.checkGrowth({ kind: served.kind, object }, old);
 }
 
-/** Only the controllers can say that nothing is left in a namespace: whoever has its name next would have the rest. */
+/**
+ * Restores the namespace finalizer if any user other than the controllers removes it. Otherwise leftover
+ * objects would appear in the next namespace that is created with the same name.
+ */
 function keepContent({ user }: Call, { metadata }: AnyObject, old?: AnyObject): void {
   const { finalizers = [] } = metadata;
   const isHeld = old?.metadata.finalizers?.includes(namespaceFinalizer);
@@ -106,7 +112,10 @@ const immortalNamespaces: readonly string[] = [
   publicNamespace,
 ];
 
-/** Throws ApiError Forbidden for the namespaces the cluster itself lives in. */
+/**
+ * Throws ApiError Forbidden if the object is protected from deletion: a built-in namespace, or a credentials
+ * ConfigMap that the user may not change.
+ */
 export function admitDeletion(call: Call, object: AnyObject): void {
   guardCredentialRecord(call, object);
   const [{ kind }, { name }] = [call.served, object.metadata];
@@ -123,7 +132,8 @@ export function admitDeletion(call: Call, object: AnyObject): void {
 
 function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void {
   if (!(spec?.['ephemeralContainers'] as unknown[] | undefined)?.length) return;
-  const message = 'Forbidden: are added to a task that runs, through the subresource ephemeralcontainers';
+  const message =
+    'Forbidden: cannot be set on create; add ephemeral containers to a running task through the ephemeralcontainers subresource';
   throw invalidError(served.kind, metadata.name, [
     { field: 'spec.ephemeralContainers', message, reason: 'FieldValueForbidden' },
   ]);
@@ -138,7 +148,7 @@ function admitTask(call: Call, task: AnyObject): void {
     throw invalidError(served.kind, task.metadata.name, [
       {
         field: `spec.${field}`,
-        message: 'Forbidden: is set by binding the task, not by creating it',
+        message: 'Forbidden: cannot be set on create; it is set when the task is bound to a node',
         reason: 'FieldValueForbidden',
       },
     ]);
@@ -152,7 +162,7 @@ function admitTask(call: Call, task: AnyObject): void {
     throw invalidError(served.kind, task.metadata.name, [
       {
         field: 'spec.priorityClassName',
-        message: `Not found: ${JSON.stringify(className)}: no PriorityClass of that name; there are ${classes.keys.join(', ')}`,
+        message: `Not found: ${JSON.stringify(className)}: no PriorityClass with this name exists; available classes: ${classes.keys.join(', ')}`,
         reason: 'FieldValueInvalid',
       },
     ]);
@@ -178,7 +188,7 @@ function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
   return authorize({ user, ...asked }, backend.grants).allowed;
 }
 
-/** What the account says of its tokens and pull secrets counts where the task says nothing. */
+/** Defaults the task's `imagePullSecrets` and `automountServiceAccountToken` from its ServiceAccount. */
 function admitAccount({ backend }: Call, { metadata, spec = {} }: AnyObject): void {
   const name = spec['serviceAccountName'];
   const key = `${metadata.namespace}/${name ?? defaultAccount}`;

@@ -1,6 +1,7 @@
 /**
- * Bootstrap tokens are certificates to come: the controllers approve what is asked with one. So who writes one must be allowed
- * to approve that, or whoever may write secrets in kube-system could make servers of the cluster.
+ * Admission for bootstrap token Secrets. The controllers automatically approve certificate requests made with
+ * a bootstrap token, so a user who writes such a Secret must have permission to approve those requests.
+ * Otherwise, any user who can write Secrets in kube-system could join a control plane server to the cluster.
  */
 import { serversGroup, storedToken } from '../../kinds/access/bootstrap-secret.ts';
 import { gantrySigners, kubernetesSigners } from '../../kinds/certificates/signers.ts';
@@ -10,7 +11,10 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { maySign } from './signing-requests.ts';
 
-/** Throws ApiError Forbidden. Other secrets pass. */
+/**
+ * Throws ApiError Forbidden if the Secret is a bootstrap token and the user may not approve the certificates
+ * that it grants. Other Secrets are ignored.
+ */
 export function admitBootstrapToken(call: Call, object: AnyObject): void {
   const { groups = [] } = storedToken(object as unknown as Secret) ?? {};
   const signers = [
@@ -21,7 +25,7 @@ export function admitBootstrapToken(call: Call, object: AnyObject): void {
   if (lacking === undefined) return;
   throw new ApiError(
     'Forbidden',
-    `secrets ${JSON.stringify(object.metadata.name)} is forbidden: user ${JSON.stringify(call.user.name)} may not approve certificates of ${lacking}, which the token opens`,
+    `secrets ${JSON.stringify(object.metadata.name)} is forbidden: user ${JSON.stringify(call.user.name)} may not approve certificates for signer ${lacking}, which this bootstrap token would grant`,
     { kind: 'secrets', name: object.metadata.name },
   );
 }

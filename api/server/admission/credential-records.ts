@@ -12,7 +12,10 @@ import { removalPrefix } from '../access/removed-nodes.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 
-/** For a create, an update or a delete; other objects pass. Throws ApiError Forbidden. */
+/**
+ * Throws ApiError Forbidden if a user who is not a cluster administrator creates, updates or deletes a
+ * credentials ConfigMap. Other objects are ignored.
+ */
 export function guardCredentialRecord({ user, served, backend }: Call, { metadata }: AnyObject): void {
   const { namespace, name } = metadata;
   if (namespace !== systemNamespace || kindId(served.kind) !== kindId(names.ConfigMap)) return;
@@ -20,12 +23,15 @@ export function guardCredentialRecord({ user, served, backend }: Call, { metadat
   if (authorize({ user, verb: '*', group: '*', resource: '*' }, backend.grants).allowed) return;
   throw new ApiError(
     'Forbidden',
-    `configmaps ${JSON.stringify(name)} is forbidden: it decides which credentials the cluster accepts, and user ${JSON.stringify(user.name)} is not a cluster administrator`,
+    `configmaps ${JSON.stringify(name)} is forbidden: this ConfigMap controls which credentials the cluster accepts, and user ${JSON.stringify(user.name)} is not a cluster administrator`,
     { kind: 'configmaps', name },
   );
 }
 
-/** For a create or an update. Also throws ApiError BadRequest for a revocation that would have no effect. */
+/**
+ * Admits a create or update of a credentials ConfigMap. Checks the user's permission, and throws ApiError
+ * BadRequest for a malformed revocation entry, which would have no effect.
+ */
 export function admitCredentialRecord(call: Call, object: AnyObject): void {
   const { namespace, name } = object.metadata;
   guardCredentialRecord(call, object);

@@ -1,4 +1,7 @@
-/** Claims and Ingresses that name no class get the class that is marked as the default; of several, the newest. */
+/**
+ * Assigns the default StorageClass to a PersistentVolumeClaim that specifies none. If several classes are
+ * marked as the default, the newest is used.
+ */
 
 import { type KindNames, names } from '../../kinds/names.ts';
 import {
@@ -20,7 +23,10 @@ export function admitClaim({ backend: { cache } }: Call, claim: AnyObject): void
   if (name !== undefined) spec.storageClassName = name;
 }
 
-/** Whoever marks a class of their own as the default means it, though Gantry's is marked as well. */
+/**
+ * Assigns the default IngressClass to an Ingress that specifies none. A user-defined default class takes
+ * precedence over Gantry's built-in class, which is also marked as the default.
+ */
 export function admitIngress({ backend: { cache } }: Call, object: AnyObject): void {
   const { metadata, spec } = object as unknown as Ingress;
   if (!spec || spec.ingressClassName !== undefined || metadata.annotations?.[ingressClassAnnotation]) return;
@@ -29,7 +35,7 @@ export function admitIngress({ backend: { cache } }: Call, object: AnyObject): v
   if (name !== undefined) spec.ingressClassName = name;
 }
 
-/** Names of the classes that are marked, the newest first. */
+/** Returns the names of the classes that are annotated as the default, newest first. */
 function newestDefault(cache: WatchCache, kind: KindNames, annotation: string): string[] {
   return [...cache.kind(kind).list()]
     .map((each) => each.parse().metadata)

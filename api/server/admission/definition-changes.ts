@@ -1,7 +1,7 @@
 /**
- * Warns when a change to a CustomResourceDefinition would cost stored objects their data. Kubernetes accepts such
- * changes, so Gantry does too. The objects keep their fields in the store until their next write, so reverting the
- * change restores them; a dry run shows the warning beforehand.
+ * Warns when a change to a CustomResourceDefinition would cause stored objects to lose data. Kubernetes
+ * accepts such changes, so Gantry does too. The objects keep their fields in the store until their next
+ * write, so reverting the change restores them. A dry run shows the warning beforehand.
  */
 
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
@@ -30,7 +30,7 @@ export function warnOfDataLoss({ backend, warnings }: Call, object: AnyObject, b
     ...dropped.flatMap((version) => unmigrated(objects, version)),
     ...(isSchemaChanged ? prunedFields(objects, next, old) : []),
   ];
-  // A write that loses a race is decided again.
+  // Admission runs again when a write is retried after a conflict, so skip warnings that were already added.
   warnings.push(...found.filter((warning) => !warnings.includes(warning)));
 }
 
@@ -70,7 +70,10 @@ function prunedFields(
   ];
 }
 
-/** The fields that a definition drops from a stored object. Without a webhook, the storage version's schema decides. */
+/**
+ * Returns a function that lists the fields that the definition would prune from a stored object. Without a
+ * conversion webhook, the schema of the storage version is used.
+ */
 function pruning(definition: CustomResourceDefinition): (object: CachedObject) => string[] {
   const kind = storedKind(definition);
   const schemas = new Map(

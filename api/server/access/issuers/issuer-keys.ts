@@ -1,8 +1,10 @@
 /**
- * The keys an issuer signs with: found by its own description, fetched when the first token comes, and again when a token
- * names a key that is not known. Keys that are known stay good while the issuer is away.
+ * The signing keys (JWKS) of an OIDC issuer. They are located through the issuer's discovery document and
+ * fetched when the first token arrives, and again when a token refers to an unknown key. Cached keys remain
+ * valid while the issuer is unreachable.
  *
- * Invariant: an issuer that does not answer is asked once in a while, and only its own tokens wait for it.
+ * Invariant: an unreachable issuer is retried only after a backoff period, and delays only requests that use
+ * its own tokens.
  */
 import {
   createLocalJWKSet,
@@ -21,9 +23,12 @@ import { ApiError } from '../../../meta/api-error.ts';
 import type { IssuerConfig } from './issuer-config.ts';
 
 const timeoutMs = 5000;
-/** After a failure nobody waits for the next one. */
+/**
+ * The backoff after a failed fetch. During it, requests do not contact the issuer and so do not wait for
+ * another timeout.
+ */
 const quietMs = 10_000;
-/** Keys that the issuer has taken back are forgotten after so long. */
+/** How often the keys are refreshed, so that keys that the issuer has withdrawn stop being accepted. */
 const renewMs = 3_600_000;
 
 type RemoteKeys = ReturnType<typeof createRemoteJWKSet>;
@@ -45,11 +50,18 @@ export class IssuerKeys {
     this.#fetch = providerFetch({ ca: issuer.certificateAuthority, timeoutMs });
   }
 
-  /** For `jwtVerify`. Throws ApiError ServiceUnavailable when the issuer is needed and away. */
+  /**
+   * Returns the key that verifies a token; used as the key resolver of `jwtVerify`. Throws ApiError
+   * ServiceUnavailable if the keys must be fetched and the issuer is unreachable.
+   */
   async key(header: JWTHeaderParameters, token: FlattenedJWSInput): Promise<Key> {
     const isQuiet = this.#clock.monotonicMs() < this.#quietUntilMs;
     try {
-      if (isQuiet && !this.#found) throw new ApiError('ServiceUnavailable', 'it gave no answer a moment ago');
+      if (isQuiet && !this.#found)
+        throw new ApiError(
+          'ServiceUnavailable',
+          'a recent request to the issuer failed; try again in a few seconds',
+        );
       const remote = await (this.#found ??= this.#find());
       const known = remote.jwks();
       if (isQuiet && known) return await createLocalJWKSet(known)(header, token);
@@ -60,7 +72,7 @@ export class IssuerKeys {
       if (error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWKSMultipleMatchingKeys)
         throw error;
       if (!isQuiet) this.#note(error);
-      const why = `the keys of ${this.#issuer.url} cannot be had: ${messageOf(error)}`;
+      const why = `cannot fetch the signing keys of issuer ${this.#issuer.url}: ${messageOf(error)}`;
       throw new ApiError('ServiceUnavailable', why, {}, error);
     }
   }
@@ -68,10 +80,12 @@ export class IssuerKeys {
   async #find(): Promise<RemoteKeys> {
     const { url, discoveryURL = `${url.replace(/\/$/, '')}/.well-known/openid-configuration` } = this.#issuer;
     const answer = await this.#fetch(discoveryURL);
-    if (!answer.ok) throw new Error(`${discoveryURL} answers with ${answer.status}`);
+    if (!answer.ok) throw new Error(`${discoveryURL} responded with HTTP status ${answer.status}`);
     const { issuer, jwks_uri: keys = '' } = (await answer.json()) as { issuer?: string; jwks_uri?: string };
-    if (issuer !== url) throw new Error(`${discoveryURL} is that of ${issuer}`);
-    if (!isHttpsUrl(keys)) throw new Error(`${discoveryURL} names no https URL for keys`);
+    if (issuer !== url)
+      throw new Error(`the discovery document at ${discoveryURL} is for a different issuer: ${issuer}`);
+    if (!isHttpsUrl(keys))
+      throw new Error(`the discovery document at ${discoveryURL} has no https URL in jwks_uri`);
     this.#renewedMs = this.#clock.monotonicMs();
     return createRemoteJWKSet(new URL(keys), {
       timeoutDuration: timeoutMs,
@@ -93,6 +107,9 @@ export class IssuerKeys {
       if (!isKnown) this.#found = undefined;
     });
     this.#quietUntilMs = this.#clock.monotonicMs() + quietMs;
-    this.#logger.warn({ err: error, issuer: this.#issuer.url }, 'an issuer of tokens cannot be reached');
+    this.#logger.warn(
+      { err: error, issuer: this.#issuer.url },
+      'cannot fetch the signing keys of an OIDC issuer',
+    );
   }
 }

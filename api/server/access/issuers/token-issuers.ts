@@ -1,4 +1,4 @@
-/** Users who come with a token of an OpenID Connect provider that the operator trusts. */
+/** Authenticates users by tokens from the configured OpenID Connect providers. */
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Logger } from '../../../../lib/logger.ts';
@@ -10,7 +10,10 @@ import { type ClaimReader, claimReader, refused } from './claim-reader.ts';
 import { type IssuerConfig, invalid } from './issuer-config.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 
-/** Those that no secret of the client is enough for. */
+/**
+ * The signing algorithms accepted by default. All are asymmetric, so knowing the client secret is not enough
+ * to forge a token.
+ */
 const safeAlgorithms = [
   'RS256',
   'RS384',
@@ -23,7 +26,7 @@ const safeAlgorithms = [
   'ES512',
   'EdDSA',
 ];
-/** Clocks may differ by so much. */
+/** The clock skew that is tolerated between the issuer and the API server. */
 const skewSeconds = 10;
 const bearer = /^Bearer ([\w-]+\.[\w-]+\.[\w-]+)$/i;
 
@@ -33,18 +36,21 @@ interface Issuer {
   read: ClaimReader;
 }
 
-/** What a person needs to log in. */
+/** The details of an OIDC provider that a client needs to log a user in. */
 export interface LoginProvider {
   url: string;
   clientId: string;
-  /** PEM. */
+  /** The PEM-encoded CA certificate used to verify the provider's HTTPS server. */
   certificateAuthority?: string;
 }
 
 interface IssuersOptions {
   clock: Clock;
   logger: Logger;
-  /** Where they are configured. */
+  /**
+   * The path of the file that configures the issuers, for error messages. Unset if they are configured by
+   * flags.
+   */
   file?: string;
 }
 
@@ -53,15 +59,18 @@ export class TokenIssuers {
   #issuers: ReadonlyMap<string, Issuer> = new Map();
   providers: readonly LoginProvider[] = [];
 
-  /** Throws as `replace` does. */
+  /** Throws ApiError BadRequest if a CEL expression does not compile. */
   constructor(configs: readonly IssuerConfig[], options: IssuersOptions) {
     this.#options = options;
     this.replace(configs);
   }
 
-  /** Throws ApiError BadRequest for expressions that do not compile; then all stays as it was. */
+  /**
+   * Replaces the set of trusted issuers. Throws ApiError BadRequest if a CEL expression does not compile; the
+   * previous issuers then stay in effect.
+   */
   replace(configs: readonly IssuerConfig[]): void {
-    const { file = 'the flags' } = this.#options;
+    const { file = 'the --oidc-* flags' } = this.#options;
     const issuers = configs.map((config, at): [string, Issuer] => {
       const read = claimReader(config, (causes) =>
         invalid(
@@ -80,8 +89,9 @@ export class TokenIssuers {
   }
 
   /**
-   * Of an Authorization header; undefined when it has no token of these issuers. Rejects with ApiError Unauthorized, or
-   * ServiceUnavailable when the issuer's keys are needed and cannot be had.
+   * Authenticates the token in an Authorization header. Returns undefined if the header has no token from a
+   * configured issuer. The promise rejects with ApiError Unauthorized, or with ServiceUnavailable if the
+   * issuer's keys cannot be fetched.
    */
   userOf(authorization: string | undefined): Promise<User> | undefined {
     if (this.#issuers.size === 0) return undefined;
@@ -104,7 +114,8 @@ export class TokenIssuers {
       return read(payload);
     } catch (error) {
       if (error instanceof ApiError) throw error;
-      // Claims are looked at after the signature: who holds the token may know what is wrong with it.
+      // Claims are validated after the signature, so the token is genuine and it is safe to report why it was
+      // rejected.
       if (error instanceof errors.JWTExpired) throw refused('it has expired');
       if (error instanceof errors.JWTClaimValidationFailed) throw refused(error.message);
       throw new ApiError('Unauthorized', 'Unauthorized', {}, error);
@@ -112,7 +123,10 @@ export class TokenIssuers {
   }
 }
 
-/** `authenticator`, which also knows the one token in `authorization` if an issuer does. */
+/**
+ * Returns an authenticator that also accepts the token in `authorization`, if that is a valid token from a
+ * configured issuer. All other credentials are passed to `authenticator`.
+ */
 export async function withIssued(
   authenticator: Authenticator,
   issuers: TokenIssuers,

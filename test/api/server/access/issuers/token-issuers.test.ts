@@ -122,7 +122,7 @@ it('names the fields of a configuration that are wrong', async () => {
   const issuer = { url: 'https://a', audiences: ['b'] };
   await expect(read({ issuer, claimMapings: {} })).rejects.toThrow(/a\.yaml: jwt\[0\]\.claimMapings/);
   await expect(read({ issuer, claimMappings: { username: { claim: 'sub' } } })).rejects.toThrow(
-    'jwt[0].claimMappings.username.prefix: is required with a claim',
+    'jwt[0].claimMappings.username.prefix: is required when claim is set',
   );
   await expect(
     read({ issuer: { ...issuer, url: 'http://a' }, claimMappings: { username: { expression: 'claims.a' } } }),
