@@ -87,7 +87,7 @@ async function scale(
   job: Located,
   { target, replicas }: ActionRequest,
 ): Promise<string> {
-  if (replicas === undefined) throw invalid('replicas', 'want a whole number, 0 or more');
+  if (replicas === undefined) throw invalid('replicas', 'must be a non-negative integer');
   await scaleObject(client, job, { replicas });
   return `${target} scaled`;
 }

@@ -1,4 +1,7 @@
-/** The dashboard that an API server shows at `/ui`: for everybody with a token, and without credentials of its own (docs/design/0047). */
+/**
+ * Serves the dashboard that the API server exposes at `/ui`. It has no credentials of its own: each request
+ * uses the viewer's token (docs/design/0047).
+ */
 
 import { rm } from 'node:fs/promises';
 import { gantryVersion, ofThisBuild } from '../../api/kinds/version.ts';
@@ -16,19 +19,19 @@ import { TokenDoor } from './token-door.ts';
 import { createViewer, type Viewer, type ViewerConnection } from './viewer.ts';
 
 export interface BesideOptions {
-  /** `https://host:port` of the API server. */
+  /** The URL of the API server, `https://host:port`. */
   server: string;
-  /** PEM of its authority, as it is now. */
+  /** Returns the current CA bundle of the API server, in PEM format. */
   ca: () => Promise<string>;
   /** The Unix socket that the API server passes requests to. */
   socket: string;
-  /** Where the built pages are. */
+  /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
   clock: Clock;
 }
 
-/** Resolves when it listens. */
+/** Starts the server. Resolves once it is listening. */
 export async function serveBesideApiServer(options: BesideOptions): Promise<HttpServer> {
   const { socket, files, signal, clock } = options;
   const nobody = async (): Promise<ClusterConfig> => ({
@@ -43,13 +46,13 @@ export async function serveBesideApiServer(options: BesideOptions): Promise<Http
   }, clock);
   const server = dashboardServer({ door, files, signal, clock, open: loginPaths });
   serveLogin(server, door, async () => askOnce(await nobody(), providersOf));
-  // One that was killed has left it.
+  // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });
   return server;
 }
 
-/** Leaves no connection behind: strangers have these questions asked. */
+/** Runs one request and closes the connection, because unauthenticated users can trigger these requests. */
 async function askOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
   const client = connect(config);
   try {

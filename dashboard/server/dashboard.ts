@@ -1,8 +1,10 @@
 /**
- * `gantry dashboard`: the dashboard on a port of this machine, with the caller's own credentials.
+ * Implements `gantry dashboard`, which serves the dashboard on a local port with the caller's own
+ * credentials.
  *
- * Whoever asks for more than the pages needs the key in the printed address, as a bearer token. It is after the `#`, and no
- * cookie: browsers send cookies to every port of this machine, and so to other users' servers.
+ * Every request except those for the static pages needs the key from the printed URL as a bearer token. The
+ * key is in the URL fragment and not in a cookie, because browsers send cookies to every port of a host,
+ * including other users' servers.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,16 +18,16 @@ import { dashboardServer } from './routes.ts';
 import type { Viewer } from './viewer.ts';
 
 export interface DashboardOptions extends Viewer {
-  /** 0: any free one. */
+  /** The port to listen on; 0 selects a free port. */
   port: number;
-  /** Where the built pages are. */
+  /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
 }
 
 const address = '127.0.0.1';
 
-/** Serves until the signal aborts. */
+/** Serves the dashboard until the signal aborts. */
 export async function dashboard(
   { port: wanted, files, signal, ...viewer }: DashboardOptions,
   output: Pick<Output, 'out' | 'err'>,
@@ -43,12 +45,16 @@ function doorFor(viewer: Viewer, secret: string): Door {
   return {
     originOf({ headers, socket }) {
       const host = `${address}:${socket.localPort}`;
-      if (headers.host !== host) throw new ApiError('Forbidden', `this is ${host} and nobody else`);
+      if (headers.host !== host)
+        throw new ApiError('Forbidden', `unexpected Host header; this dashboard serves only ${host}`);
       return `http://${host}`;
     },
     requireKey(key) {
       if (!isSameSecret(key, secret))
-        throw new ApiError('Unauthorized', 'open the address that gantry dashboard has printed');
+        throw new ApiError(
+          'Unauthorized',
+          'invalid or missing key; open the URL that "gantry dashboard" printed',
+        );
     },
     viewerOf: async () => ({ ...viewer, id: 'caller' }),
   };
@@ -58,11 +64,6 @@ async function listen(server: HttpServer, port: number): Promise<number> {
   try {
     return await listenOn(server, { host: address, port });
   } catch (error) {
-    throw new ApiError(
-      'Conflict',
-      `port ${port} cannot be used here: ${asApiError(error).message}`,
-      {},
-      error,
-    );
+    throw new ApiError('Conflict', `cannot listen on port ${port}: ${asApiError(error).message}`, {}, error);
   }
 }

@@ -1,22 +1,31 @@
-/** Who gets into the dashboard, and as whom. There are two: that of `gantry dashboard`, and that beside an API server. */
+/**
+ * Authenticates requests to the dashboard. `gantry dashboard` checks its own key; the dashboard at an API
+ * server's `/ui` accepts cluster tokens.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { Viewer } from './viewer.ts';
 
 export interface Door {
-  /** Where its pages are, as browsers say it. Throws ApiError Forbidden for a request that is meant for somebody else. */
+  /**
+   * Returns the origin of the dashboard's pages. Throws ApiError Forbidden if the request is addressed to
+   * another host.
+   */
   originOf(request: IncomingMessage): string;
-  /** Throws ApiError Unauthorized for what can be no key. */
+  /** Throws ApiError Unauthorized if the key is malformed or known to be wrong. */
   requireKey(key: string): void;
-  /** Of a key that has passed `requireKey`. Rejects with ApiError Unauthorized when it is nobody's. */
+  /**
+   * Returns the user of a key that has passed `requireKey`. Rejects with ApiError Unauthorized if the key
+   * belongs to no user.
+   */
   viewerOf(key: string): Promise<Admitted>;
 }
 
 export interface Admitted extends Viewer {
-  /** The same for all requests with one key, and for no others. */
+  /** Identifies the key: equal for all requests with the same key, and different for any other key. */
   id: string;
 }
 
-/** Empty when the request has none. */
+/** Returns the bearer token of the request, or an empty string if it has none. */
 export function keyOf({ headers }: Pick<IncomingMessage, 'headers'>): string {
   return /^Bearer (\S+)$/.exec(headers.authorization ?? '')?.[1] ?? '';
 }

@@ -1,4 +1,4 @@
-/** What happened in the last day, as data for the dashboard. */
+/** Queries the timeline for the dashboard's history views. */
 
 import type { Happening } from '../../api/kinds/history/journal-entry.ts';
 import { queryTimeline } from '../../operations/history/timeline.ts';
@@ -6,7 +6,10 @@ import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 
 const mostHappenings = 1000;
 
-/** Of one object, or of all: then without what becomes of each task, unless it went wrong. */
+/**
+ * Returns the timeline of one object, or of the cluster. The cluster's timeline omits task entries unless
+ * they report a failure.
+ */
 export async function happeningsOf(
   access: ClusterAccess,
   { target, namespace, from }: { target: string | undefined; namespace: string | undefined; from: number },

@@ -1,12 +1,12 @@
 /**
- * How people get a token in the browser, from the providers that `gantry login` knows. Nothing is kept here: the page holds what a
- * login needs until it is over, so that any server may finish it.
+ * Routes for logging in from the browser, with the same OpenID Connect providers as `gantry login`. The
+ * server keeps no login state: the page holds it, so any server can finish a login.
  *
- *   GET /login                   the addresses of the providers
- *   POST /login/begin   {provider}                                  a BegunLogin
- *   POST /login/finish  {provider, verifier, state, nonce, query}   Tokens
- *   POST /login/renew   {provider, refreshToken}                    Tokens
- *   GET /user                    the name of who has the key
+ *   GET  /login          the URLs of the providers
+ *   POST /login/begin    {provider} → BegunLogin
+ *   POST /login/finish   {provider, verifier, state, nonce, query} → Tokens
+ *   POST /login/renew    {provider, refreshToken} → Tokens
+ *   GET  /user           the name of the authenticated user
  */
 import { beginLogin, finishLogin, type Provider, renewTokens } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
@@ -18,9 +18,9 @@ export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/re
 
 interface Step {
   provider: Provider;
-  /** Where providers send people back to. */
+  /** The redirect URI to which the provider returns the user. */
   page: string;
-  /** Throws ApiError BadRequest when the body has no such text. */
+  /** Returns a string field of the body. Throws ApiError BadRequest if it is missing or empty. */
   text: (field: string) => string;
 }
 
@@ -30,12 +30,12 @@ export function serveLogin(server: HttpServer, door: Door, providers: () => Prom
       const fields = fieldsIn(body);
       const text = (field: string): string => {
         const value = fields[field];
-        if (typeof value !== 'string' || value === '') throw invalid(field, 'want a text');
+        if (typeof value !== 'string' || value === '') throw invalid(field, 'must be a non-empty string');
         return value;
       };
-      // Nobody else is ever called.
+      // Call only providers that the cluster trusts, never a URL that the request names.
       const provider = (await providers()).find(({ url }) => url === text('provider'));
-      if (!provider) throw invalid('provider', 'want one that the cluster trusts');
+      if (!provider) throw invalid('provider', 'must be a provider that the cluster trusts');
       return answer({ provider, text, page: `${door.originOf(raw)}/ui/` });
     });
   server.get('/login', async () => (await providers()).map(({ url }) => url));
@@ -51,7 +51,10 @@ export function serveLogin(server: HttpServer, door: Door, providers: () => Prom
   });
 }
 
-/** Of the client's user, as the API server knows it. Rejects with ApiError Unauthorized. */
+/**
+ * Returns the client's user name, as the API server authenticates it. Rejects with ApiError Unauthorized for
+ * invalid credentials.
+ */
 export async function nameOf(client: Client): Promise<string> {
   const apiVersion = 'authentication.k8s.io/v1';
   const review = (await client.raw(`/apis/${apiVersion}/selfsubjectreviews`, {

@@ -1,4 +1,7 @@
-/** The dashboard beside an API server, as a process: flags, files, signals. Everything else is beside-api-server.ts. */
+/**
+ * Entry point of the dashboard process that runs next to an API server. Parses flags and handles signals;
+ * beside-api-server.ts serves the requests.
+ */
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,15 +11,18 @@ import { processLogger } from '../../lib/process-logger.ts';
 import { serveBesideApiServer } from './beside-api-server.ts';
 
 const { server, caFile, socket } = new Command('gantry-dashboard')
-  .requiredOption('--server <url>', 'the API server, such as https://127.0.0.1:6443 (required)')
-  .requiredOption('--ca-file <file>', 'who has signed its certificate (required)')
-  .requiredOption('--socket <file>', 'where to listen: the --dashboard-socket of the API server (required)')
+  .requiredOption('--server <url>', 'URL of the API server, such as https://127.0.0.1:6443 (required)')
+  .requiredOption('--ca-file <file>', 'CA certificate that verifies the API server (required)')
+  .requiredOption(
+    '--socket <file>',
+    "Unix socket to listen on; must match the API server's --dashboard-socket (required)",
+  )
   .parse()
   .opts<Record<'server' | 'caFile' | 'socket', string>>();
 
 const logger = processLogger('dashboard');
 const stop = new AbortController();
-// Each request under way listens to it.
+// Every request in progress adds a listener to this signal.
 setMaxListeners(0, stop.signal);
 
 try {

@@ -14,18 +14,19 @@ export interface ActionRequest {
 
 export const mostActionBytes = 10_000;
 
-/** Throws ApiError BadRequest. */
+/** Parses the request body. Throws ApiError BadRequest if it is invalid. */
 export function readAction(text: string): ActionRequest {
   const { action, target, namespace, replicas, force } = fieldsIn(text);
   const isName = (value: unknown): value is string =>
     typeof value === 'string' && /^[\w.-]{1,253}$/.test(value);
-  if (!isName(action)) throw invalid('action', 'want a word such as restart');
+  if (!isName(action)) throw invalid('action', 'must be an action name, such as restart');
   if (typeof target !== 'string' || !/^[a-z]+\/[\w.-]{1,253}$/.test(target))
-    throw invalid('target', 'want an object such as job/web');
-  if (namespace !== undefined && !isName(namespace)) throw invalid('namespace', 'want its name');
+    throw invalid('target', 'must have the form TYPE/NAME, such as job/web');
+  if (namespace !== undefined && !isName(namespace))
+    throw invalid('namespace', 'must be a valid namespace name');
   const isCount = Number.isSafeInteger(replicas) && (replicas as number) >= 0;
-  if (replicas !== undefined && !isCount) throw invalid('replicas', 'want a whole number, 0 or more');
-  if (force !== undefined && typeof force !== 'boolean') throw invalid('force', 'want true or false');
+  if (replicas !== undefined && !isCount) throw invalid('replicas', 'must be a non-negative integer');
+  if (force !== undefined && typeof force !== 'boolean') throw invalid('force', 'must be true or false');
   return {
     action,
     target,
@@ -35,16 +36,16 @@ export function readAction(text: string): ActionRequest {
   };
 }
 
-/** Of a body. Throws ApiError BadRequest. */
+/** Parses a request body as a JSON object. Throws ApiError BadRequest if it is anything else. */
 export function fieldsIn(text: string): Record<string, unknown> {
   try {
     const value: unknown = JSON.parse(text);
     if (typeof value === 'object' && value !== null && !Array.isArray(value))
       return value as Record<string, unknown>;
   } catch {
-    // Said below, as for other texts that are no object.
+    // Invalid JSON gets the same error as JSON that is not an object.
   }
-  throw new ApiError('BadRequest', 'want an object in JSON');
+  throw new ApiError('BadRequest', 'the request body must be a JSON object');
 }
 
 export function invalid(field: string, rule: string): ApiError {

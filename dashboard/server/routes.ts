@@ -1,16 +1,18 @@
 /**
- * The dashboard's server: the pages of web/, and what they show of the cluster, read with the rights of who looks, which its
- * buttons act with, too.
+ * The dashboard's HTTP server. It serves the pages of dashboard/web and their data. All reads and actions use
+ * the viewer's permissions.
  *
- *   GET /, /main.js, /main.css   the pages, for everybody
- *   GET /api…, /apis…            what they read, as the API server answers
- *   GET /timeline?target=job/web&namespace=…   what `gantry timeline` says of the last day
- *   GET /why/<namespace>/<task> | /why/<namespace>/job/<job>   what `gantry why -o json` says, and `warnings`
- *   GET /actions?target=job/web&namespace=…    the names of what the viewer may do to it
- *   POST /actions                              an ActionRequest; see action-response.ts for the response
- *   a WebSocket to /shell/<namespace>/<task>/<container>
+ *   GET  /, /main.js, /main.css                  the static pages, without authentication
+ *   GET  /api…, /apis…                           objects, as the API server returns them
+ *   GET  /timeline?target=job/web&namespace=…    the output of `gantry timeline` for the last day
+ *   GET  /why/<namespace>/<task>                 the output of `gantry why -o json`, and `warnings`
+ *   GET  /why/<namespace>/job/<job>              the same for a job
+ *   GET  /actions?target=job/web&namespace=…     the actions that the viewer may take on the target
+ *   POST /actions                                an ActionRequest; see action-response.ts for the response
+ *   WebSocket /shell/<namespace>/<task>/<container>
  *
- * Whoever asks for more than the pages needs a key, as a bearer token. Whose it is, the door says.
+ * All routes except the static pages need a key as a bearer token, which the authenticator resolves to a
+ * user.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -41,15 +43,15 @@ import type { About, Viewer } from './viewer.ts';
 
 export interface DashboardSetting {
   door: Door;
-  /** Where the built pages are. */
+  /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
   clock: Clock;
-  /** Paths of further routes, which need no key. */
+  /** Additional paths that need no authentication. */
   open?: readonly string[];
 }
 
-/** By path: the file and its type. */
+/** The file name and content type of each static page, by URL path. */
 const pages: ReadonlyMap<string, [file: string, type: string]> = new Map([
   ['/', ['index.html', 'text/html; charset=utf-8']],
   ['/main.js', ['main.js', 'text/javascript; charset=utf-8']],
@@ -60,7 +62,10 @@ const pages: ReadonlyMap<string, [file: string, type: string]> = new Map([
 ]);
 const own = '/apis/gantry.dev/v1';
 const inNamespaces = ['jobs', 'tasks', 'workflows', 'cronjobs', 'frameworks'];
-/** The objects that the pages ask the API server for: the same for all who may read them. */
+/**
+ * The API paths that the pages read. Their responses are the same for every authorized user, so they can
+ * share a cache.
+ */
 const readable = [
   '/api/v1/nodes',
   '/api/v1/nodes/:name',
@@ -71,7 +76,10 @@ const readable = [
   `${own}/queues/:name`,
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
-/** With one of these the response depends on the reader: not everyone may see an earlier namespace of the same name. */
+/**
+ * Query parameters that make the response depend on the user, because not every user may see an earlier
+ * namespace of the same name.
+ */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
 const policy =
@@ -83,7 +91,7 @@ const headers = {
   'x-content-type-options': 'nosniff',
 };
 
-/** It does not listen yet. Bodies come to its routes as text. */
+/** Creates the server, which is not listening yet. Routes receive request bodies as text. */
 export function dashboardServer(setting: DashboardSetting): HttpServer {
   const server = httpServer({
     admit: (request) => admit(request, setting),
@@ -96,7 +104,7 @@ export function dashboardServer(setting: DashboardSetting): HttpServer {
     { parseAs: 'string' },
     async (_request: HttpRequest, text: string) => text,
   );
-  // What is asked of the API server is no other path than the one that was let in here.
+  // Reject path parameters that could make the forwarded request reach a different API path.
   server.addHook('preHandler', async ({ is404, params, url }) => {
     const isName = (part: unknown): boolean => /^\w[\w.-]*$/.test(String(part));
     if (!is404 && !Object.values(Object(params)).every(isName)) throw notShown(url);
@@ -113,7 +121,10 @@ export function dashboardServer(setting: DashboardSetting): HttpServer {
   return server;
 }
 
-/** Whoever has a key may act, from the dashboard's own pages. Browsers say truly where a request comes from. */
+/**
+ * Checks the method, key and origin of a request. Actions must come from the dashboard's own pages; scripts
+ * cannot forge the Origin header.
+ */
 function admit(request: IncomingMessage, { door, open = [] }: DashboardSetting): void {
   const { method, url = '' } = request;
   const origin = door.originOf(request);
@@ -121,16 +132,19 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardSetting):
   const isOpen = open.includes(path);
   const isAction = method === 'POST' && (isOpen || path === '/actions');
   if (method !== 'GET' && !isAction)
-    throw new ApiError('MethodNotAllowed', 'the dashboard reads, and does what its buttons say');
+    throw new ApiError(
+      'MethodNotAllowed',
+      'the dashboard accepts only GET requests, and POST for actions and login',
+    );
   if (!pages.has(path) && !isOpen) door.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)
-    throw new ApiError('Forbidden', `only pages of ${origin} may act`);
+    throw new ApiError('Forbidden', `actions are accepted only from pages of ${origin}`);
 }
 
 function servePages(server: HttpServer, files: string, answers: SharedAnswers): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
-      // A terminal writes its own styles; nothing else is on that page.
+      // The terminal emulator needs inline styles. That page contains nothing else.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');
@@ -150,12 +164,12 @@ function serveObjects(server: HttpServer, { door, signal }: DashboardSetting, an
   server.get(logPath, async (request, reply) => {
     const { client } = await door.viewerOf(keyOf(request));
     const { pathname, search } = new URL(request.url, 'http://dashboard');
-    // As it comes: logs may go on for long.
+    // Stream the response, because a followed log may never end.
     return reply.send(Readable.from(client.stream(`${pathname}${search}`, endOf(reply))));
   });
 }
 
-/** What these answer depends on who asks. */
+/** Adds the routes whose responses depend on the user, and are therefore cached per user. */
 function serveQuestions(
   server: HttpServer,
   { door, signal, clock }: DashboardSetting,
@@ -173,7 +187,8 @@ function serveQuestions(
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
   serve('/actions', async (request, { allowedActions }) => {
     const { target, ...about } = aboutIn(request);
-    if (target === undefined) throw new ApiError('BadRequest', 'target: want an object such as job/web');
+    if (target === undefined)
+      throw new ApiError('BadRequest', 'target: must have the form TYPE/NAME, such as job/web');
     return JSON.stringify(await allowedActions({ ...about, target }));
   });
   const serveWhy = (path: string, { kind }: { kind: string }) =>
@@ -187,7 +202,10 @@ function serveQuestions(
   serveWhy('/why/:namespace/job/:name', Job);
 }
 
-/** Pages name the properties that they show, at any depth: nothing else is sent. */
+/**
+ * Reads from the API server. If the query has `properties`, the response keeps only properties with those
+ * names, at any depth.
+ */
 async function read(client: Client, url: string, signal: AbortSignal): Promise<Buffer | string> {
   const { pathname, searchParams } = new URL(url, 'http://dashboard');
   const shown = searchParams.get('properties');
@@ -211,5 +229,5 @@ function aboutIn(request: HttpRequest): About {
 }
 
 function notShown(url: string): ApiError {
-  return new ApiError('NotFound', `the dashboard does not show ${url}`);
+  return new ApiError('NotFound', `the dashboard does not serve ${url}`);
 }

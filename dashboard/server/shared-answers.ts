@@ -1,6 +1,6 @@
 /**
- * Answers for all viewers together: each question goes to the cluster once in a while, however many pages ask it again and again,
- * and who has the latest answer is told so instead of getting it.
+ * A response cache shared by all viewers, so that many polling pages cause few requests to the cluster. A
+ * page that already has the latest response gets 304 Not Modified.
  */
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -9,7 +9,7 @@ import type { HttpReply } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
 
 interface SharedAnswer {
-  /** Changes with the text. */
+  /** The ETag, a hash of the body. */
   tag: string;
   text: Buffer;
   packed: Buffer;
@@ -18,25 +18,28 @@ interface SharedAnswer {
 interface Asked {
   atMs: number;
   answer: Promise<SharedAnswer>;
-  /** Once it is there. */
+  /** The size of the cached response. Unset until the response has arrived. */
   bytes?: number;
 }
 
 type Make = () => Promise<Buffer | string>;
 
-/** What nobody asks for again is not kept. */
+/** How long a response stays in the cache if no page requests it again. */
 const keptMs = 60_000;
 const mostKeptBytes = 128 * 1024 * 1024;
-/** So long after a right was taken away, its holder may still see what others read. */
+/**
+ * How long a successful authorization is cached. A user who loses a permission can see shared responses for
+ * this long.
+ */
 const provenMs = 30_000;
-/** What is small in no time is small enough. */
+/** The fastest gzip level compresses well enough. */
 const level = constants.Z_BEST_SPEED;
 
 export class SharedAnswers {
   readonly #clock: Clock;
-  /** By question, the oldest first. */
+  /** Cached responses by cache key, oldest first. */
   readonly #asked = new Map<string, Asked>();
-  /** By reader and address: when the cluster has last answered this very reader. */
+  /** When the API server last authorized each user for each URL. */
   readonly #provenAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -44,20 +47,24 @@ export class SharedAnswers {
   }
 
   /**
-   * `make` is called unless there is an answer that is young enough: `cache-control: max-age=…` says what that is.
-   * With `whose`, only answers that were made for the same count.
+   * Sends the cached response if it is younger than the request's `cache-control: max-age`, and otherwise
+   * calls `make`. If `whose` is set, the cache entry is private to that user.
    */
   async send(reply: HttpReply, make: Make, whose?: string): Promise<HttpReply> {
     const { url } = reply.request;
     return sendAnswer(reply, await this.#latest(whose === undefined ? url : `${whose} ${url}`, reply, make));
   }
 
-  /** Of what is the same for all who may read it. A reader gets what was made for others only while it has shown that it may. */
+  /**
+   * Sends a response that is the same for all authorized users. A user gets the shared response only if the
+   * API server has recently authorized that user for the URL.
+   */
   async sendToReader(reply: HttpReply, make: Make, reader: string): Promise<HttpReply> {
     const { url } = reply.request;
     const proof = `${reader} ${url}`;
     const nowMs = this.#forgetOld();
-    // What went wrong may be another's end of rights: then this reader asks for itself.
+    // The shared request may have failed because another user lost a permission, so retry with this user's
+    // credentials.
     const shared =
       this.#provenAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
     if (shared) return sendAnswer(reply, shared);
@@ -85,12 +92,12 @@ export class SharedAnswers {
       ({ text, packed }) => {
         asked.bytes = text.length + packed.length;
       },
-      // A failure is told to those who wait for it, and to nobody later.
+      // Report a failure to the requests that are waiting for it, but do not cache it.
       () => this.#asked.get(question) === asked && this.#asked.delete(question),
     );
   }
 
-  /** Gives the time. */
+  /** Evicts expired and excess entries. Returns the current monotonic time. */
   #forgetOld(): number {
     const nowMs = this.#clock.monotonicMs();
     for (const [proof, atMs] of this.#provenAtMs)

@@ -1,6 +1,7 @@
 /**
- * The dashboard's shells: a browser's WebSocket joined to a command in a task. Browsers let any page open one to any server, and
- * send no header of ours with it: so the page's origin is checked, and the key comes as the second protocol.
+ * Connects a browser's WebSocket to a shell in a task. Browsers let any page open a WebSocket to any server,
+ * and cannot add headers to it. So the server checks the origin, and the key is sent as the second
+ * subprotocol.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -21,7 +22,7 @@ const webSockets = new WebSocketServer({
   handleProtocols: () => protocol,
 });
 
-/** Never rejects: who is refused is told, and the socket closed. */
+/** Upgrades the connection. Never rejects: a refused request gets an HTTP error and its socket is closed. */
 export async function acceptShell(
   { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
   door: Door,
@@ -46,7 +47,8 @@ export async function acceptShell(
 function keyOf(request: IncomingMessage, door: Door): string {
   const { headers } = request;
   const origin = door.originOf(request);
-  if (headers.origin !== origin) throw new ApiError('Forbidden', `only pages of ${origin} may open a shell`);
+  if (headers.origin !== origin)
+    throw new ApiError('Forbidden', `shells can be opened only from pages of ${origin}`);
   const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
   const given = asked === protocol ? key : '';
   door.requireKey(given);
@@ -55,24 +57,25 @@ function keyOf(request: IncomingMessage, door: Door): string {
 
 function placeOf({ url = '' }: IncomingMessage): ShellPlace {
   const [, namespace, task, container] = path.exec(url) ?? [];
-  if (!namespace || !task || !container) throw new ApiError('NotFound', 'there is no such shell');
+  if (!namespace || !task || !container)
+    throw new ApiError('NotFound', 'invalid shell path; expected /shell/NAMESPACE/TASK/CONTAINER');
   return { namespace, task, container };
 }
 
-/** Until one of them hangs up. */
+/** Relays between the browser and the task until either side closes. */
 async function join(socket: WebSocket, open: () => Promise<ChannelSocket>): Promise<void> {
   const browser = new ChannelSocket(socket, systemClock);
   let task: ChannelSocket | undefined;
   try {
     task = await open();
-    // What ends one way is told the other way.
+    // When the browser disconnects, close the connection to the task.
     pass(browser, task)
       .catch(() => {})
       .finally(() => task?.close());
     const code = await pass(task, browser);
     browser.close(
       'normal',
-      code === undefined ? 'the task is gone' : `the shell ended with exit code ${code}`,
+      code === undefined ? 'the connection to the task was closed' : `the shell exited with code ${code}`,
     );
   } catch (error) {
     browser.close('internalError', asApiError(error).message);
@@ -81,7 +84,7 @@ async function join(socket: WebSocket, open: () => Promise<ChannelSocket>): Prom
   }
 }
 
-/** Resolves with the exit code, if one came by. */
+/** Forwards frames until the source closes. Resolves with the exit code, if the source reported one. */
 async function pass(from: ChannelSocket, to: ChannelSocket): Promise<number | undefined> {
   let code: number | undefined;
   for await (const { channel: number, payload } of from.frames()) {

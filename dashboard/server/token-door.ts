@@ -1,6 +1,6 @@
 /**
- * The door beside an API server: a key is a token of the cluster, and whoever shows one looks with its rights. The API server
- * judges it anew with each question, so a token that has ended opens nothing, however long it is known here.
+ * Authenticates dashboard users by their cluster tokens. The API server checks the token again on every
+ * request, so an expired token gives no access even while it is cached here.
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -19,16 +19,21 @@ const mostViewers = 1000;
 export class TokenDoor implements Door {
   readonly #open: (token: string) => Promise<Viewer>;
   readonly #clock: Clock;
-  /** By id, the longest unseen first. Who is forgotten is not hung up on: logs go on, and idle connections end by themselves. */
+  /**
+   * Cached viewers by ID, least recently used first. Eviction closes no connection: log streams continue, and
+   * idle connections time out.
+   */
   readonly #known = new Map<string, Known>();
 
-  /** `open` rejects with ApiError Unauthorized for a token that is nobody's. */
+  /** `open` must reject with ApiError Unauthorized if the token is invalid. */
   constructor(open: (token: string) => Promise<Viewer>, clock: Clock) {
     this.#open = open;
     this.#clock = clock;
   }
 
-  /** Under whichever name the API server is asked: its certificate has proven that to the browser. */
+  /**
+   * Accepts any host name, because the browser has already verified it against the API server's certificate.
+   */
   originOf({ headers }: Parameters<Door['originOf']>[0]): string {
     return `https://${headers.host}`;
   }
@@ -39,7 +44,7 @@ export class TokenDoor implements Door {
 
   async viewerOf(token: string): Promise<Admitted> {
     const id = createHash('sha256').update(token).digest('base64url');
-    // Strangers take nobody's place: only who is somebody is remembered.
+    // Cache only authenticated tokens, so that invalid ones cannot evict valid entries.
     const viewer = this.#known.get(id)?.viewer ?? { ...(await this.#open(token)), id };
     const seenMs = this.#clock.monotonicMs();
     this.#known.delete(id);

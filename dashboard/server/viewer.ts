@@ -10,7 +10,7 @@ import type { ActionRequest } from './read-action.ts';
 
 export interface Viewer {
   client: Client;
-  /** What happened to an object, such as `job/web`, or in the cluster. */
+  /** Returns the timeline of an object, such as `job/web`, or of the cluster. */
   timeline: (about: About) => Promise<object>;
   allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
   /** Returns the line that reports success. */

@@ -6,35 +6,39 @@ export const actionTexts: Readonly<
   job: {
     restart: {
       button: 'Restart',
-      text: 'Replaces its tasks by new ones, as an update does.',
+      text: 'Replaces all tasks of the job in a rolling update.',
       command: 'rollout restart',
     },
-    scale: { button: 'Scale', text: 'Changes how many tasks it keeps running.', command: 'scale' },
+    scale: { button: 'Scale', text: 'Changes the number of replicas.', command: 'scale' },
     promote: {
       button: 'Promote',
-      text: 'Lets the update go on that its first tasks have tried out.',
+      text: 'Promotes the canary, so that the update continues with the remaining tasks.',
       command: 'rollout promote',
     },
-    undo: { button: 'Undo', text: 'Takes its last change back.', command: 'undo' },
+    undo: { button: 'Undo', text: 'Reverts the last change to the job.', command: 'undo' },
     delete: {
       button: 'Delete',
-      text: 'Ends its tasks and deletes it. Undo brings it back within 30 days.',
+      text: 'Stops the tasks and deletes the job. You can undo this within 30 days.',
       command: 'delete',
     },
   },
   task: {
     delete: {
       button: 'Delete',
-      text: 'Ends the task. If it belongs to a job, the job makes another.',
+      text: 'Stops and deletes the task. If it belongs to a job, the job replaces it.',
       command: 'delete',
     },
   },
   node: {
-    cordon: { button: 'Cordon', text: 'No new tasks come to it; those that run stay.', command: 'cordon' },
-    uncordon: { button: 'Uncordon', text: 'New tasks may come to it again.', command: 'uncordon' },
+    cordon: {
+      button: 'Cordon',
+      text: 'Marks the node as unschedulable. Running tasks are not affected.',
+      command: 'cordon',
+    },
+    uncordon: { button: 'Uncordon', text: 'Marks the node as schedulable again.', command: 'uncordon' },
     drain: {
       button: 'Drain',
-      text: 'No new tasks come to it, and those on it move to other nodes, as far as disruption budgets allow.',
+      text: 'Cordons the node and evicts its tasks, respecting disruption budgets.',
       command: 'drain',
     },
   },

@@ -1,18 +1,21 @@
-/** Buttons for what the user may do to an object. Each first says what it will do, as the command line would. */
+/**
+ * Buttons for the actions that the user may take on an object. Each opens a dialog that explains the action
+ * and shows the equivalent command.
+ */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { actionTexts } from './action-texts.ts';
 import { askForText } from './ask.ts';
 import { usePolled } from './polled.ts';
 
 interface ActionsProps {
-  /** `job/web`. */
+  /** The object, such as `job/web`. */
   target: string;
   namespace?: string;
-  /** Of a job. */
+  /** The current number of replicas, if the target is a job. */
   replicas?: number | undefined;
-  /** Those that make no sense now. */
+  /** Actions to hide because they do not apply in the object's current state. */
   without?: readonly string[];
-  /** Containers of a running task: each may have a shell. */
+  /** The containers of a running task, in which the user can open a shell. */
   shells?: readonly string[];
 }
 
@@ -117,7 +120,7 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
             checked={force}
             onChange={({ currentTarget }) => setForce(currentTarget.checked)}
           />{' '}
-          also end tasks that nothing would make anew
+          also evict tasks that no controller will recreate
         </label>
       )}
       <p>

@@ -1,11 +1,11 @@
-/** Pages are parts of the address after `#`: `#/jobs/default/web`. */
+/** Routing by URL fragment, such as `#/jobs/default/web`. */
 import { useEffect, useState } from 'preact/hooks';
 
 export function addressOf(...parts: string[]): string {
   return `#/${parts.map(encodeURIComponent).join('/')}`;
 }
 
-/** The parts of the present address; changes with it. */
+/** Returns the segments of the current URL fragment, and renders again when it changes. */
 export function useAddress(): string[] {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {

@@ -1,4 +1,7 @@
-/** One request to the pages' server, wherever that is: at the root of `gantry dashboard`, or below an API server's `/ui`. */
+/**
+ * Sends requests to the dashboard's server. URLs are relative, because the pages are served at `/` by `gantry
+ * dashboard` and at `/ui` by an API server.
+ */
 import type { Status } from '../../api/meta/api-error.ts';
 
 export class Refusal extends Error {
@@ -10,7 +13,10 @@ export class Refusal extends Error {
   }
 }
 
-/** Throws a Refusal with the server's message. An answer that has not changed is one, too. */
+/**
+ * Returns the response if it is successful or 304 Not Modified. Otherwise throws an error with the server's
+ * message.
+ */
 export async function answerTo(path: string, request: RequestInit = {}, key?: string): Promise<Response> {
   const headers = {
     ...(request.headers as Record<string, string>),

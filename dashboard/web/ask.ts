@@ -1,9 +1,12 @@
-/** What the pages ask their server, with the key. */
+/** Authenticated requests from the pages to the dashboard's server. */
 import { answerTo, Refusal } from './answer.ts';
 import { currentKey, hasLogin } from './login/key.ts';
 import { logOut, renewLogin } from './login/provider.ts';
 
-/** Throws an Error with the server's message. A login that is over is renewed on the way, where it can be. */
+/**
+ * Sends a request with the current key, and renews an expired login if possible. Throws an Error with the
+ * server's message.
+ */
 export async function ask(path: string, request: RequestInit = {}): Promise<Response> {
   const key = currentKey();
   try {
@@ -14,7 +17,7 @@ export async function ask(path: string, request: RequestInit = {}): Promise<Resp
     if (currentKey() === '') throw error;
   }
   return answerTo(path, request, currentKey()).catch((error: unknown) => {
-    // A provider may go on giving tokens that the cluster takes no more.
+    // The provider may keep issuing tokens that the cluster no longer accepts.
     if (endsLogin(error)) logOut();
     throw error;
   });
@@ -22,7 +25,7 @@ export async function ask(path: string, request: RequestInit = {}): Promise<Resp
 
 const endsLogin = (error: unknown): boolean => hasLogin && error instanceof Refusal && error.isUnauthorized;
 
-/** Hands each part of the answer to `take`, as it comes. */
+/** Streams the response, calling `take` with each chunk of text. */
 export async function askForText(
   path: string,
   take: (text: string) => void,

@@ -1,9 +1,9 @@
-/** Bars: how far a job is, and how full something is. */
+/** Bar charts for a job's progress and for resource utilization. */
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { type Fullness, segmentsOf } from './figures.ts';
 
-/** What its tasks do; the rest of the bar stays empty. */
+/** Shows the job's tasks by state. Tasks that are desired but do not exist leave the bar empty. */
 export function JobBar({ job }: { job: Job }) {
   const segments = segmentsOf(job);
   const shown = segments.reduce((sum, { count }) => sum + count, 0);

@@ -1,4 +1,4 @@
-/** The cluster as a whole: the last day of it, and what happened. */
+/** The cluster page: metrics and timeline of the last day. */
 import { Past } from './history/past.tsx';
 
 export function ClusterPage() {

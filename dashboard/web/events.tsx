@@ -1,4 +1,4 @@
-/** What has happened to an object, the latest first. */
+/** Lists the events of an object, newest first. */
 import type { Event } from '../../api/kinds/resources.ts';
 import { Listed, Table } from './parts.tsx';
 import { usePolledList } from './polled.ts';

@@ -1,4 +1,4 @@
-/** What the pages show, as data. Pure. */
+/** Pure functions that compute the figures shown on the pages. */
 
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
@@ -14,12 +14,12 @@ import {
 } from '../../api/meta/quantity.ts';
 
 export interface Segment {
-  /** Also the name of its colour. */
+  /** The state of the tasks, which is also the CSS class of the segment. */
   state: 'succeeded' | 'running' | 'starting' | 'pending' | 'unknown';
   count: number;
 }
 
-/** What there is of the tasks a job wants. */
+/** Counts the job's tasks by state. */
 export function segmentsOf({ spec, status }: Pick<Job, 'spec' | 'status'>): Segment[] {
   const { succeeded = 0, running = 0, pending = 0, unknown = 0, readyReplicas = 0 } = status;
   const isService = spec.type !== 'Batch';
@@ -38,11 +38,12 @@ export interface Reason {
   tasks: Task[];
 }
 
-/** Why tasks wait, the most frequent first. */
+/** Groups pending tasks by the reason they are not running, largest group first. */
 export function byReason(tasks: readonly Task[]): Reason[] {
   const reasons = new Map<string, Task[]>();
   for (const task of tasks) {
-    const reason = whyNotRunning(task.status) ?? (task.spec.nodeName ? 'starting' : 'not decided yet');
+    const reason =
+      whyNotRunning(task.status) ?? (task.spec.nodeName ? 'starting' : 'waiting for the scheduler');
     reasons.set(reason, [...(reasons.get(reason) ?? []), task]);
   }
   return [...reasons]
@@ -50,7 +51,7 @@ export function byReason(tasks: readonly Task[]): Reason[] {
     .sort((left, right) => right.tasks.length - left.tasks.length);
 }
 
-/** Also the name of its colour. */
+/** Returns the state of the node, which is also its CSS class. */
 export function nodeState({ spec, status }: Node): 'ready' | 'cordoned' | 'lost' {
   if (!isConditionTrue(status.conditions, 'Ready')) return 'lost';
   return spec.unschedulable ? 'cordoned' : 'ready';
@@ -63,14 +64,17 @@ export interface NodeMetrics {
 
 export interface Fullness {
   resource: string;
-  /** 0 to 1. */
+  /** The filled fraction of the bar, from 0 to 1. */
   part: number;
-  /** Places on the bar, likewise. */
+  /** The positions of markers on the bar, from 0 to 1. */
   marks?: number[];
   text: string;
 }
 
-/** Of each resource that the queue says something of; the bar ends at its limit, or at the most there is to see. */
+/**
+ * Returns a bar for each resource that the queue guarantees or limits. A bar ends at the limit or, without
+ * one, at the larger of guarantee and usage.
+ */
 export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>): Fullness[] {
   const used = resourceAmounts(status.used);
   const own = resourceAmounts(spec.guaranteed);
@@ -89,8 +93,8 @@ export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>):
 }
 
 /**
- * Of what a node has, how much its tasks have asked for, and of that are expected to use; and of what it lends.
- * `used`: what is in use now, on lent room as well.
+ * Returns a bar for each resource of a node, including reclaimed resources: the requested amount, with a
+ * marker at the forecast usage. `used` is the current usage of all tasks.
  */
 export function nodeFullness(
   status: Node['status'],
@@ -118,7 +122,7 @@ export function requestsText(spec: Task['spec']): string {
     .join(', ');
 }
 
-/** Bytes as people read them. */
+/** Formats an amount of a resource, with bytes in MiB or GiB. */
 export function shownAmount(resource: string, amount: number): string {
   const isBytes = resource.endsWith('memory') || resource.endsWith('storage');
   if (!isBytes || amount < 2 ** 20) return formatAmount(resource, amount);

@@ -1,4 +1,4 @@
-/** One framework: whether its scheduler listens, what its tasks do and write, and what has happened. */
+/** The page of a Mesos framework: its connection state, tasks, logs and events. */
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework } from '../../api/kinds/resources.ts';
 import { Events } from './events.tsx';
@@ -27,7 +27,7 @@ function factsOf({ spec, status }: Framework): string[] {
   return [
     connection(status),
     `${status.tasks} tasks`,
-    `for ${spec.roles.join(', ')}`,
+    `roles: ${spec.roles.join(', ')}`,
     ...(spec.hostname ? [`scheduler on ${spec.hostname}`] : []),
   ];
 }

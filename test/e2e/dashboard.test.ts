@@ -170,6 +170,6 @@ it('opens a shell in a task', async () => {
     .first()
     .waitFor();
   await shell.getByRole('textbox').pressSequentially('exit $((6 * 7))\n');
-  await shell.getByText('the shell ended with exit code 42').first().waitFor();
+  await shell.getByText('the shell exited with code 42').first().waitFor();
   expect(errors).toEqual([]);
 });

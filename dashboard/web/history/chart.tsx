@@ -1,6 +1,6 @@
 /**
- * Lines over time, with what happened marked on them. Drag, pinch or keys choose the time; the same numbers are in a table for who
- * does not see them.
+ * A time series chart with event markers. Users select a time range by dragging, pinching or with the
+ * keyboard. A table shows the same values for screen readers.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
@@ -14,10 +14,10 @@ export interface ChartProps {
   title: string;
   times: readonly number[];
   lines: readonly Line[];
-  /** The least and the most of the first line, where a step is longer than a minute. */
+  /** The minimum and maximum of the first line within each step, if steps are longer than a minute. */
   band?: { least: readonly (number | null)[]; most: readonly (number | null)[] };
   marks: readonly Mark[];
-  /** With its unit. */
+  /** Formats a value with its unit. */
   format: (value: number) => string;
   range: Range;
   whole: Range;
@@ -103,7 +103,7 @@ export function Chart(props: ChartProps) {
         // biome-ignore lint/a11y/noNoninteractiveTabindex: its keys move and zoom it
         tabIndex={0}
         onKeyDown={onKeyDown}
-        aria-label={`${title}: arrow keys move, + and - zoom, 0 shows all`}
+        aria-label={`${title}: arrow keys pan, + and - zoom, 0 resets`}
       />
       <Numbers {...props} />
     </figure>
@@ -112,7 +112,7 @@ export function Chart(props: ChartProps) {
 
 const rowsShown = 24;
 
-/** What the lines show, in so many steps. */
+/** Shows the chart's values as a table of at most `rowsShown` rows. */
 function Numbers({ times, lines, format, range }: ChartProps) {
   const [isOpen, setOpen] = useState(false);
   const rows = useMemo(() => {

@@ -1,11 +1,11 @@
-/** Measurements as the lines of charts, and what happened as their marks. Pure. */
+/** Pure functions that turn metrics history into chart lines, and timeline entries into chart markers. */
 
 import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
 import type { Measure, MeasuredThing, Measurements } from '../../../api/kinds/history/measurements.ts';
 
 export interface Line {
   label: string;
-  /** A property of main.css. */
+  /** The name of a custom property in main.css. */
   colour: string;
   values: readonly (number | null)[];
   isDashed?: boolean;
@@ -26,7 +26,7 @@ export interface ChartData {
 
 type Column = (number | null)[];
 
-/** CPU, memory and tasks of the first thing that was measured. */
+/** Returns the CPU, memory and task charts of the first series. */
 export function chartsOf({ series: [first], times }: Measurements): ChartData[] {
   if (!first) return [];
   const { values } = first;
@@ -65,7 +65,7 @@ function resourceChart(
     lines: [
       ...line('used', '--running', used),
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
-      // Limits of all tasks of a node together bind nobody.
+      // Hide the sum of limits where there is a capacity, because nothing enforces that sum.
       ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', room, true),
     ],
@@ -81,7 +81,7 @@ const states = [
   ['unknown', '--quiet'],
 ] as const;
 
-/** One task has no number of tasks. */
+/** Returns the chart of task counts by state. It has no lines if the series is that of a single task. */
 function taskChart(columnOf: (measure: Measure) => Column | undefined, length: number): ChartData {
   const known = states.flatMap(([state, colour]): Line[] => {
     const column = columnOf(state);
@@ -99,14 +99,17 @@ function sizeText(bytes: number): string {
   return `${shortNumber(bytes / 1024 ** power)} ${units[power]}`;
 }
 
-/** Three digits. */
+/** Rounds to about three significant digits. */
 function shortNumber(value: number): string {
   return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)));
 }
 
 const mostMarks = 200;
 
-/** What people changed, and what went wrong with nodes; of one thing also what went wrong with itself. */
+/**
+ * Returns markers for changes made by users and for node warnings. The chart of a single job, task or node
+ * also marks that object's warnings.
+ */
 export function marksOf(happened: readonly Happening[], of: MeasuredThing): Mark[] {
   const isOfOne = of !== 'cluster' && of !== 'queue';
   const isWorth = (each: Happening): boolean =>
@@ -129,7 +132,10 @@ function isWrong({ isWarning, kind }: Happening, isOfOne: boolean): boolean {
   return isWarning === true && (isOfOne || kind === 'Node');
 }
 
-/** `image: web:1.8 → web:1.9`, `n2 not ready`: with the name where it may be any. */
+/**
+ * Returns a marker's label, such as `image web:1.8 → web:1.9` or `n2 not ready`. It names the object unless
+ * the chart is about that kind of object.
+ */
 function markText({ kind, name, what, details, user }: Happening, of: MeasuredThing): string {
   const [, field, change] =
     /^(?:\S*\.)?([\w-]+)(?:\[\d+\])?: ([^,]+? → [^,]+?)(?:,| {2}by |$)/.exec(details) ?? [];

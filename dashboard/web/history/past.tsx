@@ -1,5 +1,6 @@
 /**
- * The last day of one thing: what it used and requested, and what happened to it, for the same part of time.
+ * Shows the last day of an object or the cluster: usage and request charts, and the timeline for the same
+ * time range.
  */
 import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
@@ -21,9 +22,9 @@ interface Asked {
   of: MeasuredThing;
   namespace?: string;
   name?: string;
-  /** As `gantry timeline` takes it: `job/web`. */
+  /** The object whose timeline is shown, such as `job/web`. */
   target?: string;
-  /** Stands between the charts and what happened. */
+  /** Content to show between the charts and the timeline. */
   children?: ComponentChildren;
 }
 
@@ -51,7 +52,7 @@ export function Past({ of, namespace, name, target, children }: Asked) {
       <Answer of={measured}>
         {({ times }) =>
           times.length < 2 ? (
-            <p class="quiet">Measurements come every minute; the first line needs two of them.</p>
+            <p class="quiet">Metrics are sampled every minute. The chart appears after the second sample.</p>
           ) : (
             <div class="charts">
               {charts.map((chart) => (
@@ -67,7 +68,10 @@ export function Past({ of, namespace, name, target, children }: Asked) {
   );
 }
 
-/** Numbers are hours until now. What is empty before the first measurement is left out. */
+/**
+ * Returns the selected and the full time range, both starting no earlier than the data. A number selects that
+ * many hours before now.
+ */
 function rangesOf(chosen: Range | number, times: readonly number[]): { range: Range; whole: Range } {
   const toMs = Math.max(systemClock.now(), times.at(-1) ?? 0);
   const firstMs = Math.min(times[0] ?? 0, toMs - 5 * 60_000);

@@ -1,4 +1,7 @@
-/** How a chart is drawn: colours of the page, lines, a band behind the first of them, and marks with as many words as have room. */
+/**
+ * The uPlot options of a chart: the page's colors, the lines, a band behind the first line, and markers with
+ * labels where they fit.
+ */
 import type uPlot from 'uplot';
 import { timeText } from '../time-text.ts';
 import type { Line, Mark } from './measured-lines.ts';
@@ -23,7 +26,7 @@ export function plotOptions({
   const quiet = colourOf('--quiet');
   const grid = { stroke: colourOf('--grid'), width: 1 };
   const axis = { stroke: quiet, grid, ticks: { show: false }, font: '12px system-ui, sans-serif' };
-  // Nobody has half a task.
+  // Hide fractional axis labels if all values are integers, such as task counts.
   const isWhole = lines.every(({ values }) =>
     values.every((value) => value === null || Number.isInteger(value)),
   );
@@ -57,13 +60,16 @@ export function plotOptions({
   };
 }
 
-/** The day where one begins. */
+/** Formats a tick as a time, or as a date at midnight. */
 function tickText(epochMs: number): string {
   const text = timeText(epochMs, 'minute');
   return text === '00:00' ? timeText(epochMs, 'day') : text;
 }
 
-/** A line each, and its words where none stand already; what went wrong is said first. */
+/**
+ * Draws a vertical line for each marker, and its label unless that would overlap another. Warnings take
+ * precedence.
+ */
 function drawMarks(self: uPlot, marks: readonly Mark[], colours: { quiet: string; warning: string }): void {
   const { ctx, bbox, scales } = self;
   const scale = devicePixelRatio;
@@ -75,7 +81,7 @@ function drawMarks(self: uPlot, marks: readonly Mark[], colours: { quiet: string
   const taken: { from: number; to: number }[] = [];
   ctx.save();
   ctx.font = `${12 * scale}px system-ui, sans-serif`;
-  // Axes leave theirs.
+  // Reset the text alignment, which drawing the axes has changed.
   ctx.textAlign = 'left';
   ctx.textBaseline = 'alphabetic';
   for (const { text, isWarning, x } of shown) {

@@ -184,7 +184,7 @@ test('a shell is opened with the rights of who asks for it', async () => {
 test('a login is begun with no provider but those that the cluster trusts', async () => {
   expect(await ask('/login/begin', undefined, { body: { provider: origin } })).toMatchObject({
     status: 400,
-    body: expect.stringContaining('provider: want one that the cluster trusts'),
+    body: expect.stringContaining('provider: must be a provider that the cluster trusts'),
   });
 });
 
