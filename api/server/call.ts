@@ -1,4 +1,7 @@
-/** One request for objects on its way through the pipeline, and what the verbs need of the server. */
+/**
+ * Defines `Call`, a resource request as the verb handlers see it, and `Backend`, the server state that they
+ * use.
+ */
 
 import type { Clock } from '../../lib/clock.ts';
 import type { AddressRange } from '../../lib/ip-address.ts';
@@ -34,11 +37,11 @@ import type { StorageLimits } from './writes/storage-limits.ts';
 
 export interface Backend {
   store: Store;
-  /** The same as it lies on the disk: what is encrypted there is so here. */
+  /** The store without the encryption layer: encrypted values are returned as ciphertext. */
   stored: Store;
-  /** Absent: Secrets are stored in plain. */
+  /** The keys that encrypt Secrets at rest. If unset, Secrets are stored unencrypted. */
   secretKeys: SecretKeys | undefined;
-  /** For calls about etcd itself; absent if the store is not etcd. */
+  /** The etcd endpoints, for maintenance requests. Unset if the store is not etcd. */
   etcd: EtcdEndpoints | undefined;
   writes: WriteStore;
   cache: WatchCache;
@@ -48,28 +51,31 @@ export interface Backend {
   quotaUsage: QuotaUsage;
   storage: StorageLimits;
   objects: ObjectStore;
-  /** Trims the earlier versions of objects, once it is started. */
+  /** A background loop that prunes old object versions from the history. */
   history: { start(): void; stop(): Promise<void> };
-  /** Writes down what happens, once it is started. */
+  /** A background loop that records cluster events in the journal. */
   journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;
   kinds: KindTable;
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Addresses of services are allotted from these: one, or one of each IP family, the first being that of who asks for none. */
+  /**
+   * The ranges from which Service IPs are allocated, at most one per IP family. The first is the default for
+   * Services that specify no family.
+   */
   serviceRanges: readonly AddressRange[];
   metrics: Metrics;
   certificates: CertificateEnds;
   tokens: ServiceAccountTokens;
-  /** What Roles allow; Gantry's own parts need none. */
+  /** The permissions granted by RBAC roles. Gantry's own components do not need roles. */
   grants: Grants;
-  /** Calls servers that extend the API. */
+  /** The HTTP client for servers that extend the API, such as webhooks. */
   extensions: ExtensionClient;
   converter: VersionConverter;
-  /** How to reach node agents; absent where there are none (tests, a bare control plane). */
+  /** The client for node agents. Unset if there are no agents (in tests or a standalone control plane). */
   nodeClient: NodeClient | undefined;
-  /** What nodes and tasks use; absent like `nodeClient`. */
+  /** The resource usage of nodes and tasks. Unset if there are no node agents. */
   summaries: NodeSummaries | undefined;
 }
 
@@ -87,7 +93,7 @@ export interface Call {
   audit: AuditNotes;
 }
 
-/** Answers a call. */
+/** Handles one API verb, such as get or create, and returns the response. */
 export type VerbFunction = (call: Call) => Promise<ApiResponse>;
 
 /** `namespace/name`, or `name`: the key of the object in the path. */

@@ -1,10 +1,10 @@
 /**
- * Every request to the API server passes through here, one function per step:
+ * The API server's request pipeline. Every request passes through these steps, with one function per step:
  *
  *   path → authenticate → authorize → limits → body → verb (decode → default → validate → admit → store) → audit
  *
- * Paths that are not resources take the same steps as their entry in non-resource-routes.ts says.
- * An error thrown by any step is turned into a v1.Status here and nowhere else.
+ * For non-resource paths, the entry in non-resource-routes.ts specifies which steps apply. This is the only
+ * place where a thrown error is converted to a v1.Status.
  */
 
 import type { APIService } from '../kinds/custom/api-service.ts';
@@ -49,7 +49,10 @@ export interface Pipeline extends RouteServices {
   auditor: Auditor | undefined;
 }
 
-/** Time limit of all requests but watches and streams, unless they ask for less. After it, a write may or may not have happened. */
+/**
+ * The maximum duration of any request except watches and streams; clients may set a shorter timeout. A write
+ * that times out may still have been applied.
+ */
 const longestMs = 60_000;
 
 export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Promise<ApiResponse> {
@@ -82,7 +85,10 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
   return text ?? response;
 }
 
-/** Fills in `facts` step by step, so that metrics and audit know as much as possible about a request that fails. */
+/**
+ * Runs the pipeline steps and records each result in `facts`, so that metrics and the audit log have as much
+ * detail as possible if a later step fails.
+ */
 async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
   const { request, query } = facts;
   const { backend, limits, auditor } = pipeline;
@@ -117,7 +123,7 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
   if (remote) return answerElsewhere(pipeline, remote, { request, path, user });
-  // Most reviews are in no namespace: all rights in one are none to them.
+  // Most review kinds are cluster-scoped, so permissions within a namespace must not grant access to them.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
@@ -133,7 +139,8 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
     limits.run({ request, path, user, type }, () => withDeadline(pipeline, longestMs, receiveAndHandle));
-  // The client's own timeout is applied outside the lane: the work goes on after it, and must keep its slot.
+  // Apply the client's timeout outside the concurrency limiter: the work continues after the timeout and must
+  // keep its slot.
   const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
   return timeoutMs > 0 && timeoutMs < longestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)
@@ -159,13 +166,13 @@ async function answerProtected(
 }
 
 function beingRestored(): ApiError {
-  const message = 'a backup of the cluster is being put back: try again in a moment';
+  const message = 'the cluster is being restored from a backup; try again shortly';
   return new ApiError('ServiceUnavailable', message, { retryAfterSeconds: 1 });
 }
 
 /**
- * By an aggregated API server, once the request is authorized here. It counts as long-running, so that a slow server
- * cannot fill the lanes of ordinary requests.
+ * Proxies an authorized request to an aggregated API server. The request counts as long-running, so that a
+ * slow server cannot use up the concurrency limit of ordinary requests.
  */
 function answerElsewhere(
   { backend, limits }: Pipeline,
@@ -177,7 +184,7 @@ function answerElsewhere(
   );
 }
 
-/** Those whose answers are no objects of a kind, so that there is no table of them. */
+/** Subresources whose responses are not stored objects and therefore have no Table form. */
 const plainSubresources = new Set<string | undefined>(['binding', 'eviction', 'token']);
 
 function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
@@ -187,7 +194,10 @@ function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
     : { rawPath: url.slice(0, at), query: new URLSearchParams(url.slice(at + 1)) };
 }
 
-/** Who comes with a token from outside; only they wait for its issuer. */
+/**
+ * Authenticates a bearer token from an external issuer. Returns undefined for other requests, so that they
+ * never wait for the issuer.
+ */
 function issuedUser({ issuers }: Pipeline, { certificate, headers }: ApiRequest): Promise<User> | undefined {
   return certificate ? undefined : issuers?.userOf(headers['authorization']);
 }
@@ -196,7 +206,7 @@ function authenticate({ authenticator }: Pipeline, { certificate, headers }: Api
   return authenticator.authenticate({ certificate, authorization: headers['authorization'] });
 }
 
-/** Undefined when the path does not allow the method. */
+/** Maps an HTTP method to an API verb. Returns undefined if the path does not allow the method. */
 function verbOf(
   method: string,
   { name, subresource, isWatch }: ResourcePath,
@@ -210,7 +220,8 @@ function verbOf(
       if (subresource === 'proxy') return 'get';
       break;
     case 'GET':
-      // A WebSocket begins with GET, whatever it does.
+      // A WebSocket handshake always uses GET, but exec, attach and port-forward require the create
+      // permission.
       if (isStream(subresource)) return 'create';
       if (onObject) return 'get';
       return flagOf(query, 'watch') ? 'watch' : 'list';
@@ -261,7 +272,10 @@ async function answerReviewRequest(
 
 const unlimited: Pipeline['limits'] = { run: (_who, act) => act(), runDashboard: (_request, act) => act() };
 
-/** The whole has its place in the lane: parts that waited for one would wait for each other. */
+/**
+ * Returns the options for running the sub-requests of a transaction. They bypass the concurrency limiter,
+ * because the parent request already holds a slot and they could otherwise deadlock.
+ */
 function partsOf(pipeline: Pipeline, whole: ApiRequest): RouteOptions {
   const { backend } = pipeline;
   return {
@@ -293,7 +307,7 @@ function withDeadline(
       reject(
         new ApiError(
           'Timeout',
-          `no answer within ${deadlineMs / 1000} s; a write may or may not have happened`,
+          `request timed out after ${deadlineMs / 1000} s; a write may or may not have happened`,
         ),
       ),
     );
@@ -305,7 +319,10 @@ function withDeadline(
 
 const noResource = { group: '', version: '', resource: '', subresource: '', scope: '' } as const;
 
-/** Only what there is: whoever asks for something else each time would fill the memory with its names. */
+/**
+ * Returns the metric labels of a request. Unknown resources get empty labels, so that a client cannot exhaust
+ * memory by requesting arbitrary names.
+ */
 function labelsOf({ kinds }: Backend, path: ResourcePath | undefined): Omit<RequestLabels, 'verb'> {
   if (!path || !kinds.byPlural(path.group, path.version, path.resource)) return noResource;
   const { group, version, resource, namespace, name, subresource = '' } = path;

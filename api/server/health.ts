@@ -1,6 +1,6 @@
 /**
- * /healthz, /livez, /readyz: named checks, each also on its own path; `?verbose` lists them all, with what somebody should
- * see to although the server works.
+ * Serves /healthz, /livez and /readyz. Each named check is also served on its own subpath. `?verbose` lists
+ * all checks, including warnings that need an administrator's attention although the server is healthy.
  */
 import type { Backend } from './call.ts';
 import { type ApiResponse, textResponse } from './http/request.ts';
@@ -9,9 +9,12 @@ export interface HealthCheck {
   name: string;
   /** Checked for readiness only: a failure does not mean that a restart would help. */
   readinessOnly: boolean;
-  /** Its problem is a warning: the server is ready all the same, and says what it is to those it knows. */
+  /**
+   * Whether a failure is only a warning. The server stays ready, and shows the reason to authenticated
+   * clients only.
+   */
   isWarning?: boolean;
-  /** What is wrong, or undefined. Never rejects. */
+  /** Returns a description of the problem, or undefined if the check passes. Never rejects. */
   check: () => Promise<string | undefined>;
 }
 
@@ -40,7 +43,10 @@ export async function healthAnswer(
   return textResponse(failed ? 503 : 200, `${[...lines, verdict].join('\n')}\n`);
 }
 
-/** Warnings are for people: a load balancer has nothing better to offer. */
+/**
+ * Returns the server's health checks. Low disk space and expiring certificates are only warnings, because
+ * routing to another API server would not help.
+ */
 export function healthChecks(
   { cache, store, certificates }: Backend,
   isClosing: () => boolean,
@@ -53,13 +59,13 @@ export function healthChecks(
       check: () =>
         store.get('/registry/health').then(
           () => undefined,
-          () => 'the store does not answer',
+          () => 'the storage backend is not responding',
         ),
     },
     {
       name: 'watch-cache',
       readinessOnly: true,
-      check: async () => (cache.synced ? undefined : 'not filled yet'),
+      check: async () => (cache.synced ? undefined : 'the watch cache has not synced yet'),
     },
     {
       name: 'store-space',

@@ -1,6 +1,7 @@
 /**
- * HTTP/1.1's chunked coding (RFC 9112, 7.1) of pieces that many answers share, such as a batch of a thousand
- * watchers: coded once, so that each connection has one buffer to write and not four.
+ * Applies HTTP/1.1 chunked encoding (RFC 9112, 7.1) to data that many responses share, such as an event batch
+ * sent to a thousand watchers. The data is encoded once, so each connection writes one buffer instead of
+ * four.
  */
 const lineEnd = Buffer.from('\r\n');
 
@@ -8,7 +9,10 @@ export class SharedChunks {
   #piece: Buffer | undefined;
   #chunk: Buffer = Buffer.alloc(0);
 
-  /** Those who share a piece are written to one after another: to remember the last one is enough. */
+  /**
+   * Returns `piece` as an encoded chunk. Responses that share a piece are written consecutively, so caching
+   * the last chunk is enough.
+   */
   chunkOf(piece: Buffer): Buffer {
     if (piece === this.#piece) return this.#chunk;
     this.#piece = piece;

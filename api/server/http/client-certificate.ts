@@ -1,15 +1,18 @@
-/** What the TLS layer knows of a client's certificate: when it is valid, and why it was not accepted. */
+/** Reads a client certificate's validity period, and the reason it was rejected, from the TLS socket. */
 import type { TLSSocket } from 'node:tls';
 import { type Validity, validityOf } from '../../meta/certificates/certificate.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 
-/** Of the certificate that the client has shown. */
+/** Returns the validity period of the client's certificate. */
 export function peerValidity(socket: TLSSocket): Validity {
   const { valid_from: validFrom, valid_to: validTo } = socket.getPeerCertificate();
   return validityOf({ validFrom, validTo });
 }
 
-/** Why the certificate that the client has shown says nothing here; undefined when it does, or when there is none. */
+/**
+ * Returns the reason why the client's certificate was rejected, or undefined if it was accepted or the client
+ * sent none.
+ */
 export function problemOf(socket: TLSSocket): string | undefined {
   const { CN } = socket.authorized ? {} : (socket.getPeerCertificate().subject ?? {});
   if (CN === undefined) return undefined;
@@ -19,8 +22,8 @@ export function problemOf(socket: TLSSocket): string | undefined {
     case 'CERT_HAS_EXPIRED':
       return `${whose} expired on ${timestamp(untilMs)}`;
     case 'CERT_NOT_YET_VALID':
-      return `${whose} is good from ${timestamp(fromMs)} on: is a clock wrong?`;
+      return `${whose} is not valid until ${timestamp(fromMs)}; check the client and server clocks`;
     default:
-      return `${whose} was not signed by this cluster's authority`;
+      return `${whose} was not signed by this cluster's CA`;
   }
 }

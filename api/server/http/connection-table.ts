@@ -16,7 +16,7 @@ export class ConnectionTable {
     this.#limit = limit;
   }
 
-  /** For each TCP connection, before its TLS handshake. */
+  /** Registers a new TCP connection. Call it before the TLS handshake. */
   add(socket: Socket): void {
     const { remoteAddress: address = '', remotePort: port = 0 } = socket;
     const sockets = this.#byAddress.get(address) ?? new Map<number, Socket>();
@@ -29,7 +29,7 @@ export class ConnectionTable {
     if (this.#total > this.#limit) this.#evict();
   }
 
-  /** `socket` may be the TLS socket on top of the one that was added. */
+  /** Exempts a connection from eviction. `socket` may be the TLS socket that wraps the registered one. */
   protect({ remoteAddress = '', remotePort = 0 }: Socket): void {
     this.#forget(remoteAddress, remotePort);
   }

@@ -1,18 +1,21 @@
 /**
- * Bytes of a request body to a JSON value, or a refusal. Everything that could hurt is looked for here,
- * once: size, encoding, depth and number of values (before parsing: that alone can hold the process up), `__proto__`,
- * duplicate keys (the last would win silently), numbers and characters that would not survive storage.
+ * Decodes a request body as JSON and rejects unsafe input. All checks happen here, once: size, encoding,
+ * depth and number of values (before parsing, which could block the event loop), `__proto__`, duplicate keys
+ * (the last would silently win), and numbers and characters that cannot be stored without loss.
  *
- * Invariant: what this returns, JSON.parse(JSON.stringify(value)) gives back unchanged.
+ * Invariant: the result is unchanged by JSON.parse(JSON.stringify(value)).
  */
 import { isUtf8 } from 'node:buffer';
 import { ApiError } from '../../meta/api-error.ts';
 
 export const maxBodyBytes = 3 * 1024 * 1024;
 export const maxDepth = 64;
-/** Values in one body: millions of tiny ones would hold the process up longer than their bytes suggest. */
+/**
+ * The maximum number of values in a body. Parsing millions of tiny values would block the event loop even
+ * within the size limit.
+ */
 const maxValues = 200_000;
-/** Members of all objects in one body: names are dearer than values. */
+/** The maximum number of object fields in a body. Field names cost more to parse than values. */
 const maxMembers = 50_000;
 
 const [quote, backslash, openBrace, closeBrace, openBracket, closeBracket, colon, comma] =
@@ -29,17 +32,20 @@ export function decodeJson(body: Buffer): unknown {
   const text = decodeUtf8(body);
   const value = parse(text);
   if (typeof value !== 'object' || value === null) throw malformed('it must be a JSON object');
-  // Every member has one colon outside of strings; JSON.parse folds duplicates into one.
+  // Detect duplicate keys: `scan` counts one colon per field, whereas JSON.parse merges duplicates.
   if (new Inspection(text).members(value) !== members)
     throw malformed(`it has a duplicate field ${duplicateKey(text)}`);
   return value;
 }
 
 function malformed(problem: string): ApiError {
-  return new ApiError('BadRequest', `the body of the request is not acceptable: ${problem}`);
+  return new ApiError('BadRequest', `invalid request body: ${problem}`);
 }
 
-/** One pass over the bytes: refuses too much depth and too many values, counts the members of all objects. */
+/**
+ * Returns the total number of object fields, counted in one pass over the bytes. Throws if the body is too
+ * deep or has too many values.
+ */
 function scan(body: Buffer): number {
   let depth = 0;
   let members = 0;
@@ -80,10 +86,13 @@ function parse(text: string): unknown {
   }
 }
 
-/** Only an escape can smuggle half of a surrogate pair past the check of UTF-8. */
+/** Matches an escaped surrogate, which is the only way for an unpaired surrogate to pass UTF-8 validation. */
 const surrogateEscape = /\\u[dD][89a-fA-F]/;
 
-/** Looks at every value once, refuses what would not survive, and knows where it is. */
+/**
+ * Walks a parsed value and rejects anything that cannot be stored without loss. Tracks the field path for
+ * error messages.
+ */
 class Inspection {
   readonly #path: (string | number)[] = [];
   readonly #mayHaveSurrogates: boolean;
@@ -92,7 +101,7 @@ class Inspection {
     this.#mayHaveSurrogates = surrogateEscape.test(text);
   }
 
-  /** How many members all objects in `value` have together. */
+  /** Returns the total number of fields of all objects in `value`. */
   members(value: object): number {
     let count = 0;
     if (Array.isArray(value)) {
@@ -100,7 +109,7 @@ class Inspection {
       return count;
     }
     for (const name of Object.keys(value)) {
-      if (name === '__proto__') throw malformed(`a field ${this.#place(name)} is not allowed`);
+      if (name === '__proto__') throw malformed(`the field ${this.#place(name)} is not allowed`);
       if (this.#mayHaveSurrogates) this.#checkText(name);
       count += 1 + this.#enter(name, (value as Record<string, unknown>)[name]);
     }
@@ -120,11 +129,14 @@ class Inspection {
 
   #checkNumber(value: number): void {
     if (!Number.isFinite(value) || (Number.isInteger(value) && !Number.isSafeInteger(value)))
-      throw malformed(`${this.#place()} is a number beyond 2^53: it would lose digits`);
+      throw malformed(
+        `${this.#place()} is a number beyond 2^53, which cannot be stored without losing precision`,
+      );
   }
 
   #checkText(text: string): void {
-    if (/\p{Surrogate}/u.test(text)) throw malformed(`${this.#place()} has half of a surrogate pair`);
+    if (/\p{Surrogate}/u.test(text))
+      throw malformed(`${this.#place()} contains an unpaired UTF-16 surrogate`);
   }
 
   #place(...last: string[]): string {
@@ -132,7 +144,10 @@ class Inspection {
   }
 }
 
-/** For values that did not come from `decodeJson` alone: operations of a patch can pile up depth. Throws BadRequest. */
+/**
+ * Throws BadRequest if a value is nested too deeply. Needed after patching, because patch operations can add
+ * depth that `decodeJson` never saw.
+ */
 export function requireBoundedDepth(root: unknown): void {
   let level = [root];
   for (let depth = 0; level.length > 0; depth++) {
@@ -143,7 +158,7 @@ export function requireBoundedDepth(root: unknown): void {
   }
 }
 
-/** The first key that occurs twice in one object of a JSON text that has one. Only for the message. */
+/** Returns the first key that occurs twice in one object of a JSON text. Used only for the error message. */
 function duplicateKey(text: string): string {
   const seen: Set<string>[] = [];
   for (let at = 0; at < text.length; at++) {

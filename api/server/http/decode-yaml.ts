@@ -1,9 +1,8 @@
 /**
- * YAML of a configuration to apply, to a JSON value with the same rules as any other body. kubectl and the
- * client libraries send JSON; YAML is for people with curl, and takes far longer to parse: hence its own,
- * smaller limits.
+ * Decodes a YAML request body, applying the same checks as for JSON. kubectl and the client libraries send
+ * JSON; YAML mostly comes from curl. It is much slower to parse, so it has lower limits.
  *
- * Invariant: the parser never sees text on which it would take more than a fraction of a second.
+ * Invariant: the parser never receives text that would take more than a fraction of a second to parse.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { octals } from '../../meta/yaml-reading.ts';
@@ -17,11 +16,14 @@ const maxAliases = 100;
 /** Throws ApiError BadRequest or RequestEntityTooLarge. */
 export async function decodeYaml(body: Buffer): Promise<unknown> {
   if (body.length > maxYamlBytes)
-    throw new ApiError('RequestEntityTooLarge', `YAML may have at most ${maxYamlBytes} bytes; send JSON`);
+    throw new ApiError(
+      'RequestEntityTooLarge',
+      `a YAML request body must be at most ${maxYamlBytes} bytes; send JSON instead`,
+    );
   const text = body.toString();
   if (nesting(text) > maxDepth) throw malformed(`it is nested deeper than ${maxDepth} levels`);
   const { default: yaml } = await import('yaml');
-  // The parser's own look for duplicates compares every key with every other.
+  // Disable the parser's duplicate key check, which takes quadratic time. Duplicates are detected below.
   const document = yaml.parseDocument(text, {
     uniqueKeys: false,
     logLevel: 'error',
@@ -50,7 +52,10 @@ function plain(document: { toJS(options: { maxAliasCount: number }): unknown }):
   }
 }
 
-/** How deep brackets, or dashes of one line, go into each other. Those inside text count too: that errs on the safe side. */
+/**
+ * Estimates the nesting depth of YAML from brackets and from repeated dashes on one line. Characters inside
+ * strings count too, which can only overestimate.
+ */
 function nesting(text: string): number {
   let [deepest, brackets] = [0, 0];
   for (const character of text) {

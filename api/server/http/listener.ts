@@ -1,6 +1,6 @@
 /**
- * The socket side: Node's HTTP server over TLS. It knows limits and bytes, nothing of the API: every request
- * goes to `handle`, every answer is written as it comes, as fast as the client reads.
+ * The API server's HTTPS listener. It enforces transport limits and knows nothing about the API: it passes
+ * each request to `handle` and writes the response as fast as the client reads it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
@@ -23,29 +23,29 @@ import { StreamGate, type StreamLimits } from './upgrade.ts';
 export interface ListenOptions {
   /** Addresses to bind; the same port on each. */
   addresses: readonly string[];
-  /** 0: any free port. */
+  /** The port to listen on, or 0 for any free port. */
   port: number;
   tls: ServerIdentity;
-  /** Called for each connection of a client that shows a certificate of this cluster. */
+  /** Called for each connection whose client presents a certificate signed by the cluster CA. */
   onClient?: (user: string, validity: Validity) => void;
   patience?: Patience;
   streams?: StreamLimits;
 }
 
-/** PEM. */
+/** The server's certificate, its private key and the client CA, all PEM-encoded. */
 export interface ServerIdentity {
   cert: string;
   key: string;
   clientCa: string;
 }
 
-/** How long a client may take, in milliseconds. */
+/** Timeouts for slow clients, in milliseconds. */
 export interface Patience {
-  /** To send the headers of a request. */
+  /** The time allowed for sending the request headers. */
   headersMs: number;
-  /** To send all of it. */
+  /** The time allowed for sending the entire request. */
   requestMs: number;
-  /** To read on, while an answer waits. */
+  /** The time that a client may stop reading while response data is pending. */
   readMs: number;
 }
 
@@ -54,7 +54,10 @@ const usualPatience: Patience = { headersMs: 10_000, requestMs: 30_000, readMs: 
 export interface Listener {
   port: number;
   connections: ClientConnections;
-  /** For new connections. Throws when certificate and key do not belong together; then nothing has changed. */
+  /**
+   * Replaces the TLS certificate for new connections. Throws, without changing anything, if the certificate
+   * and key do not match.
+   */
   renew(identity: ServerIdentity): void;
   close(): Promise<void>;
 }
@@ -64,9 +67,12 @@ type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 const maxConnections = 20_000;
 /** Organizations in the certificates of administrators, nodes and the control plane. */
 const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
-/** Of a body that is refused: so much is read to its end before the refusal. */
+/**
+ * The maximum number of bytes of a rejected request body that the server reads and discards before it
+ * responds.
+ */
 const maxDiscardedBytes = 16 * 1024 * 1024;
-/** Followed logs have no end of their own. */
+/** How long shutdown waits for open requests. A limit is needed because followed logs never finish. */
 const drainMs = 3000;
 
 export async function listen(handle: Handle, clock: Clock, options: ListenOptions): Promise<Listener> {
@@ -101,7 +107,7 @@ export async function listen(handle: Handle, clock: Clock, options: ListenOption
   };
 }
 
-/** Rejects when the address cannot be had. */
+/** Starts listening. Rejects if the address cannot be bound. */
 function listening(server: Server, host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
@@ -121,7 +127,7 @@ function acceptStreams(server: Server, streams: StreamGate): void {
   });
 }
 
-/** No new connections; requests under way may finish, until the patience for them is over. */
+/** Stops accepting connections and gives in-flight requests `drainMs` to finish before closing them. */
 async function drain(server: Server, clock: Clock): Promise<void> {
   const force = clock.after(drainMs, () => server.closeAllConnections());
   await new Promise((resolve) => server.close(resolve));
@@ -139,7 +145,7 @@ function createServer(
 ): Server {
   const server = createHttpsServer({
     ...contextOf(tls),
-    // A certificate is one way to say who one is; without a valid one the authenticator decides.
+    // Client certificates are optional. Without a valid one, the authenticator tries other credentials.
     requestCert: true,
     rejectUnauthorized: false,
     ALPNProtocols: ['http/1.1'],
@@ -147,7 +153,8 @@ function createServer(
     headersTimeout: patience.headersMs,
     requestTimeout: patience.requestMs,
     keepAliveTimeout: 75_000,
-    // How often both limits are looked at; Node's own 30 s would make the shorter one mean nothing.
+    // How often Node checks the header and request timeouts. Its default of 30 s is longer than the header
+    // timeout.
     connectionsCheckingInterval: patience.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
@@ -165,7 +172,7 @@ function createServer(
     });
   const chunks = new SharedChunks();
   server.on('request', (raw, response) => {
-    // A server that closes waits for its connections.
+    // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
     void answer(handle, raw, new PatientWriter(response, { clock, chunks, readMs: patience.readMs }));
   });
@@ -191,7 +198,7 @@ async function answer(handle: Handle, raw: IncomingMessage, writer: PatientWrite
     }
     response.end();
   } catch {
-    // Half an answer cannot become an error any more; a broken connection says that it is not whole.
+    // The status has already been sent, so close the connection to signal that the response is incomplete.
     response.destroy();
   }
 }
@@ -204,7 +211,7 @@ async function answerTo(
   const answer = await handle(new SocketRequest(raw, response));
   if (hasBody(raw) && !raw.complete) {
     await discardRest(raw);
-    // What may still come of this body is no request.
+    // Close the connection, so that the rest of this body is not parsed as another request.
     response.shouldKeepAlive = false;
   }
   return answer;
@@ -216,7 +223,10 @@ function hasBody({ headers }: IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 }
 
-/** Rejects with ApiError RequestEntityTooLarge as soon as that is known, BadRequest when the client breaks off. */
+/**
+ * Reads the request body. Rejects with ApiError RequestEntityTooLarge as soon as the limit is exceeded, or
+ * BadRequest if the client disconnects.
+ */
 function bodyOf(raw: IncomingMessage): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
@@ -237,14 +247,14 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
   });
 }
 
-/** What tells that the client has gone away. */
+/** The part of a response or socket that is needed to detect a client disconnect. */
 interface Connection {
   readonly destroyed: boolean;
   readonly socket?: Socket | null;
   once(event: 'close', listener: () => void): unknown;
 }
 
-/** A request as it came over a socket. */
+/** Adapts Node's IncomingMessage to ApiRequest. */
 class SocketRequest implements ApiRequest {
   readonly method: string;
   readonly url: string;
@@ -266,7 +276,7 @@ class SocketRequest implements ApiRequest {
     if (certificate) this.certificate = certificate;
   }
 
-  /** IPv4 as such, also where the socket listens for both. */
+  /** The client's IP address. IPv4-mapped addresses from a dual-stack socket are returned as plain IPv4. */
   get remoteAddress(): string | undefined {
     return this.#raw.socket.remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
   }
@@ -279,17 +289,17 @@ class SocketRequest implements ApiRequest {
     return problemOf(this.#raw.socket as TLSSocket);
   }
 
-  /** What follows the head of a request to upgrade belongs to the stream. */
+  /** Reads the body, except for upgrade requests, where the bytes after the headers belong to the stream. */
   async receiveBody(): Promise<void> {
     if (!this.mayUpgrade && hasBody(this.#raw)) this.body = await bodyOf(this.#raw);
   }
 
-  /** What its reader leaves can still be discarded. */
+  /** Returns the body as a stream. Stopping early does not destroy it, so the rest can still be discarded. */
   bodyStream(): AsyncIterable<Buffer> {
     return this.#raw.iterator({ destroyOnReturn: false });
   }
 
-  /** Made when somebody looks: most requests are over before a client could go away. */
+  /** Aborts when the client disconnects. Created lazily, because most requests finish without using it. */
   get signal(): AbortSignal {
     if (this.#signal) return this.#signal;
     const controller = new AbortController();
@@ -301,7 +311,8 @@ class SocketRequest implements ApiRequest {
     if (this.#connection.destroyed || socket.destroyed) abort();
     else {
       this.#connection.once('close', abort);
-      // A pipelined response that still waits for its turn emits nothing when the socket closes.
+      // A pipelined response that is still queued emits no event when the socket closes, so listen on the
+      // socket too.
       if (this.#connection.socket === null) socket.once('close', abort);
     }
     this.#signal = controller.signal;
@@ -310,8 +321,9 @@ class SocketRequest implements ApiRequest {
 }
 
 /**
- * Reads on, to forget it, what the client is still sending: it reads no answer before it has sent all, and
- * closing on it would look like a broken connection. Resolves at the end, or when it has been enough.
+ * Reads and discards the rest of the request body. Clients read the response only after sending the whole
+ * body, so closing early would look like a broken connection. Resolves at the end of the body or after
+ * `maxDiscardedBytes`.
  */
 function discardRest(raw: IncomingMessage): Promise<void> {
   if (raw.complete || raw.destroyed) return Promise.resolve();

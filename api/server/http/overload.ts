@@ -1,15 +1,17 @@
 /**
- * Limits how many requests are in flight, so that overload ends in status 429 and not in a crash. Each class of
- * request has a lane with its own capacity; access/request-limits.ts chooses the lane.
+ * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash. Each
+ * class of request has a "lane" with its own capacity; access/request-limits.ts chooses the lane and the
+ * owner (the client that is charged).
  *
- * Invariant: an owner gets another slot only while it holds fewer than are free (dynamic thresholds: Choudhury and
- * Hahne, 1998). One owner gets half of an empty lane, n greedy ones get 1/(n + 1) each, and as much stays free for
- * the next. The only exception is the first two slots of an owner, which may come from a reserve above the capacity.
+ * Invariant: an owner gets another slot only while it holds fewer than are free (dynamic thresholds:
+ * Choudhury and Hahne, 1998). One owner can take half of an empty lane. With n busy owners, each gets 1/(n +
+ * 1), and the same share stays free for a new owner. The only exception is the first two slots of an owner,
+ * which may come from a reserve above the capacity.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Metrics } from '../metrics.ts';
 
-/** How many requests all tenants together may have open. */
+/** The maximum number of in-flight requests of each type, across all tenants. */
 export interface Capacities {
   reads: number;
   writes: number;
@@ -26,7 +28,8 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // With the reserve, tenants reach five sixths of the total. The rest is for administrators.
+    // Including the reserve, tenants can use five sixths of the stream limit. The rest is left for
+    // administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,
     'admin-read': 400,
@@ -40,11 +43,11 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
 
 export type Lane = keyof ReturnType<typeof laneCapacities>;
 
-/** Their requests mostly wait, so the gauge of requests in flight leaves them out, as in Kubernetes. */
+/** Request classes that are mostly idle. As in Kubernetes, the in-flight requests gauge excludes them. */
 const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] satisfies Lane[];
 
 const guaranteedSlots = 2;
-/** As a fraction of the capacity. */
+/** The number of extra slots for owners below `guaranteedSlots`, as a fraction of the lane's capacity. */
 const reserve = 0.25;
 const retryAfterSeconds = 1;
 
@@ -64,15 +67,17 @@ export class InFlightLimits {
 
   hasRoom(lane: Lane, owner: string): boolean {
     const use = this.#lanes[lane];
-    // Heartbeats and elections have no shares: one process may renew the leases of many nodes.
+    // Heartbeats and leader elections have no per-client limit, because one process may renew the leases of
+    // many nodes.
     if (lane === 'system') return use.free > 0;
     const held = use.of(owner);
     return held < use.free || (held < guaranteedSlots && use.free > -Math.floor(use.capacity * reserve));
   }
 
   /**
-   * Takes a slot and returns the function that releases it, to be called once. `owner` appears in the error:
-   * `user "ann"`. Throws ApiError TooManyRequests when the lane is full or the owner has its share.
+   * Takes a slot and returns a function that releases it, which must be called exactly once. `owner` appears
+   * in the error, for example `user "ann"`. Throws ApiError TooManyRequests if the lane is full or the owner
+   * has used its share.
    */
   enter(lane: Lane, owner: string): () => void {
     const use = this.#lanes[lane];
@@ -100,7 +105,7 @@ class LaneUse {
     this.capacity = capacity;
   }
 
-  /** Negative while the reserve is in use. */
+  /** The number of free slots. Negative while the reserve above the capacity is in use. */
   get free(): number {
     return this.capacity - this.total;
   }

@@ -1,4 +1,4 @@
-/** Query parameters, read once and strictly: a value that means nothing is an error, never a default. */
+/** Parses query parameters strictly: an invalid value is an error and never falls back to the default. */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
@@ -19,9 +19,10 @@ export function writeParameters(query: URLSearchParams): WriteParameters {
   };
 }
 
-/** For writes that cannot be tried out. Throws ApiError BadRequest. */
+/** Throws ApiError BadRequest if a dry run is requested. Used by writes that do not support dry run. */
 export function refuseDryRun(query: URLSearchParams): void {
-  if (isDryRun(query.getAll('dryRun'))) throw badParameter('dryRun', 'All', 'this write cannot be tried out');
+  if (isDryRun(query.getAll('dryRun')))
+    throw badParameter('dryRun', 'All', 'this request does not support dry run');
 }
 
 export function isDryRun(values: unknown[]): boolean {
@@ -30,7 +31,7 @@ export function isDryRun(values: unknown[]): boolean {
   return values.includes('All');
 }
 
-/** Options of a delete: what its body says, else from the query. */
+/** Parses DeleteOptions. Values in the body take precedence over query parameters. */
 export function deleteParameters(query: URLSearchParams, body: unknown): DeleteOptions & { dryRun: boolean } {
   const given = (body ?? {}) as Record<string, unknown>;
   const grace = given['gracePeriodSeconds'] ?? numberOf(query, 'gracePeriodSeconds');
@@ -41,7 +42,7 @@ export function deleteParameters(query: URLSearchParams, body: unknown): DeleteO
   if (policy !== undefined && !['Background', 'Foreground', 'Orphan'].includes(policy as string))
     throw badParameter('propagationPolicy', policy, 'must be Background, Foreground or Orphan');
   return {
-    // Less than none is as good as none, which only a 0 asks for.
+    // Treat a negative grace period as one second. Only an explicit 0 requests immediate deletion.
     ...(grace == null ? {} : { gracePeriodSeconds: (grace as number) < 0 ? 1 : (grace as number) }),
     ...(policy === undefined ? {} : { propagationPolicy: policy as 'Background' }),
     ...(preconditions ? { preconditions } : {}),
@@ -49,7 +50,9 @@ export function deleteParameters(query: URLSearchParams, body: unknown): DeleteO
   };
 }
 
-/** The older word for a policy, which clients still have. */
+/**
+ * Converts the deprecated `orphanDependents` option, which some clients still send, to a propagation policy.
+ */
 function orphanPolicy(query: URLSearchParams, given: Record<string, unknown>): string | undefined {
   const orphan = given['orphanDependents'] ?? undefined;
   if (orphan === undefined)
@@ -75,12 +78,15 @@ function preconditionsOf(given: unknown): DeleteOptions['preconditions'] {
 }
 
 export interface ReadParameters {
-  /** Undefined: the latest. 0: whatever is at hand. */
+  /** The requested resourceVersion. Undefined means the latest, and 0 means any cached version. */
   revision: Revision | undefined;
   match: 'Exact' | 'NotOlderThan' | undefined;
 }
 
-/** Throws ApiError BadRequest or Invalid for combinations that mean nothing. */
+/**
+ * Parses resourceVersion and resourceVersionMatch. Throws ApiError BadRequest or Invalid for an invalid value
+ * or combination.
+ */
 export function readParameters(query: URLSearchParams): ReadParameters {
   const revision = revisionOf(query.get('resourceVersion') ?? '');
   const match = query.get('resourceVersionMatch') || undefined;
@@ -108,7 +114,7 @@ export function readParameters(query: URLSearchParams): ReadParameters {
   return { revision, match };
 }
 
-/** An option of a list or a watch that goes together with none of the others. */
+/** Returns the error for a list or watch option that conflicts with the other options. */
 export function forbiddenOption(field: string, why: string): ApiError {
   return invalidOption(field, { message: `Forbidden: ${why}`, reason: 'FieldValueForbidden' });
 }
@@ -121,12 +127,12 @@ function invalidOption(field: string, problem: Omit<Cause, 'field'>): ApiError {
   });
 }
 
-/** A resourceVersion as a client gives it back; '' is undefined. */
+/** Parses a resourceVersion sent by a client. Returns undefined for the empty string. */
 export function revisionOf(text: string): Revision | undefined {
   if (text === '') return undefined;
   const revision = Number(text);
   if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(revision))
-    throw badParameter('resourceVersion', text, 'is not a version of this server');
+    throw badParameter('resourceVersion', text, 'must be a resourceVersion returned by this server');
   return revision;
 }
 

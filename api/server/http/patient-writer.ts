@@ -1,4 +1,4 @@
-/** Writes the body of an answer as fast as the client reads, and breaks with a client that has ceased to. */
+/** Writes a response body with backpressure, and disconnects a client that stops reading. */
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../../lib/clock.ts';
 import type { SharedChunks } from './chunked-coding.ts';
@@ -6,7 +6,7 @@ import type { SharedChunks } from './chunked-coding.ts';
 export interface WriterOptions {
   clock: Clock;
   chunks: SharedChunks;
-  /** How long the client may take to read on, in milliseconds. */
+  /** How long the client may stop reading before it is disconnected, in milliseconds. */
   readMs: number;
 }
 
@@ -19,12 +19,16 @@ export class PatientWriter {
     this.#options = options;
   }
 
-  /** Resolves when the client has read what was written, or has gone away. The head must have been sent. */
+  /**
+   * Writes one piece of the body. Resolves when the write buffer has drained or the client has disconnected.
+   * The headers must already have been sent.
+   */
   write(piece: Buffer): Promise<void> | void {
     const { response } = this;
     const { socket } = response;
     const { clock, chunks, readMs } = this.#options;
-    // Without a socket of its own yet (pipelining) or chunks (HTTP/1.0), Node finds the form.
+    // Write pre-encoded chunks directly to the socket. Let Node encode them if the response has no socket yet
+    // (pipelining) or is not chunked (HTTP/1.0).
     const direct = socket && response.chunkedEncoding && piece.length > 0;
     const target = direct ? socket : response;
     if (direct ? socket.write(chunks.chunkOf(piece)) : response.write(piece)) return;

@@ -1,4 +1,4 @@
-/** What is said to requests that lead nowhere. */
+/** Errors for requests with an unknown path or an unsupported method. */
 import { ApiError } from '../../meta/api-error.ts';
 
 export function noSuchResource(): ApiError {

@@ -1,7 +1,7 @@
 /**
- * Reads a request's path. Nothing is normalised, and an escape may only stand for what a name can have as it is
- * (many clients write `system%3Aviewer`): so no escaped slash, dot segment or doubled slash can ever mean another
- * object than it shows.
+ * Parses request paths. Paths are not normalized, and percent-escapes are allowed only for characters that
+ * are valid in a name (many clients send `system%3Aviewer`). An escaped slash, dot segment or double slash
+ * can therefore never address a different object than the path appears to.
  */
 
 import { Memo } from '../../../lib/memo.ts';
@@ -17,9 +17,9 @@ export interface ResourcePath {
   namespace?: string;
   name?: string;
   subresource?: string;
-  /** It has `/watch/` after the version: the older way to ask for a watch. */
+  /** Whether the path has `/watch/` after the version, which is the deprecated way to request a watch. */
   isWatch?: true;
-  /** Of the subresource `proxy`: the path behind it, as it came; '' when not even a slash follows. */
+  /** For the `proxy` subresource, the raw path after `/proxy`. Empty if nothing follows, not even a slash. */
   proxied?: string;
 }
 
@@ -31,17 +31,20 @@ export interface OtherPath {
 
 export type RequestPath = ResourcePath | OtherPath;
 
-/** Subresources of a namespace, which would otherwise read as collections in it. */
+/** Subresources of a Namespace. Without this list, they would be parsed as resources in that namespace. */
 const namespaceSubresources = new Set(['status', 'finalize']);
 
-/** All creates of a kind in one namespace have the same. */
+/** Caches parsed paths. Paths repeat often: all creates of one kind in a namespace use the same path. */
 const known = new Memo<string, Readonly<RequestPath>>(500);
 
-/** What follows `/proxy` is the business of who is behind it. */
+/** Splits a proxy path at `/proxy`. The remainder belongs to the proxy target and is not validated. */
 const proxyPath =
   /^(\/(?:api|apis\/[^/]+)\/[^/]+\/(?:namespaces\/[^/]+\/(?:pods|services|tasks)|nodes)\/[^/]+\/proxy)((?:\/.*)?)$/;
 
-/** Throws ApiError BadRequest for a path with dot segments, empty segments, or escapes of what no name can have. */
+/**
+ * Parses a request path. Throws ApiError BadRequest for dot segments, empty segments, and escapes of
+ * characters that are not valid in a name.
+ */
 export function parseRequestPath(rawPath: string): Readonly<RequestPath> {
   const [, head, proxied] = rawPath.includes('/proxy') ? (proxyPath.exec(rawPath) ?? []) : [];
   if (head === undefined || proxied === undefined) return known.get(rawPath, parse);
@@ -59,12 +62,15 @@ function parse(rawPath: string): RequestPath {
   return { type: 'other', path };
 }
 
-/** Clients escape a name such as café, which no object can have: its owner is told of the name. */
+/**
+ * Returns the error message for an invalid path segment. If the segment is an escaped non-ASCII name such as
+ * café, the message reports an invalid name instead of an invalid escape.
+ */
 function segmentProblem(written: string): string {
   const name = /%[c-f]/i.test(written) ? unescaped(written)?.slice(0, 80) : undefined;
   if (name !== undefined && /^[\p{L}\p{M}\p{N}\p{S}. _-]+$/u.test(name))
-    return `the name ${JSON.stringify(name)} is not allowed: want lower case letters, digits, - or .`;
-  return `path segment ${JSON.stringify(written.slice(0, 80))} is not allowed: no escapes but of what a name may have, no empty or dot segments`;
+    return `the name ${JSON.stringify(name)} is not allowed: use only lowercase letters, digits, "-" and "."`;
+  return `path segment ${JSON.stringify(written.slice(0, 80))} is not allowed: it must not be empty, "." or "..", and may escape only characters that are valid in a name`;
 }
 
 function segmentOf(written: string): string {
@@ -73,7 +79,7 @@ function segmentOf(written: string): string {
   throw new ApiError('BadRequest', segmentProblem(written));
 }
 
-/** Undefined when its escapes are broken. */
+/** Decodes percent-escapes. Returns undefined if they are malformed. */
 function unescaped(text: string): string | undefined {
   try {
     return decodeURIComponent(text);
@@ -104,10 +110,13 @@ function resourcePath(group: string, version: string, parts: string[], path: str
   };
 }
 
-/** A path with `/watch/` as the collection it is about; the rest of what it says goes into the query. */
+/**
+ * Converts a legacy `/watch/` path to the path of its collection, and adds the equivalent `watch` and
+ * `fieldSelector` parameters to `query`.
+ */
 export function watchedCollection(path: Readonly<ResourcePath>, query: URLSearchParams): ResourcePath {
   const { name, ...collection } = path;
-  if (path.subresource !== undefined) throw new ApiError('NotFound', 'only objects can be watched');
+  if (path.subresource !== undefined) throw new ApiError('NotFound', 'subresources cannot be watched');
   query.set('watch', 'true');
   if (name !== undefined)
     query.set('fieldSelector', `metadata.name=${name},${query.get('fieldSelector') ?? ''}`);

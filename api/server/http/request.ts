@@ -1,6 +1,6 @@
 /**
- * A request and its answer, free of any transport: the listener (listener.ts) makes them from sockets, the
- * test harness calls `handle` with them directly. Header names are lower case.
+ * Transport-independent request and response types. The listener (listener.ts) creates them from sockets, and
+ * the test harness passes them to `handle` directly. Header names are lowercase.
  */
 
 import type { ClientCertificate } from '../../meta/certificates/client-connections.ts';
@@ -14,25 +14,31 @@ export interface ApiRequest {
   url: string;
   headers: Readonly<Record<string, string | undefined>>;
   body: Buffer;
-  /** What `body` says, where it was read as part of another. */
+  /** The already parsed body, for a sub-request of a transaction. */
   json?: unknown;
-  /** Fills `body` from the connection: what a stranger sends is not kept. Throws ApiError RequestEntityTooLarge or BadRequest. */
+  /**
+   * Reads `body` from the connection. Called only after authentication, so that bodies from unknown clients
+   * are never buffered. Throws ApiError RequestEntityTooLarge or BadRequest.
+   */
   receiveBody?(): Promise<void>;
-  /** The body as it comes, for whoever passes it on: instead of `receiveBody`. */
+  /** Returns the body as a stream. Proxies use this instead of `receiveBody`. */
   bodyStream?(): AsyncIterable<Buffer>;
-  /** Who asks, when the transport already knows (in-process calls). */
+  /** The already authenticated user, for in-process calls. */
   user?: User;
   /** Subject of the client's verified certificate. */
   certificate?: ClientCertificate;
-  /** Why the certificate that the client has shown does not count; undefined when it does, or when there was none. */
+  /**
+   * Returns the reason why the client's certificate was rejected, or undefined if it was accepted or the
+   * client sent none.
+   */
   certificateProblem?(): string | undefined;
   /** Closes the client's connection. */
   disconnect?(): void;
-  /** From where the client connects, if it is known. */
+  /** The client's IP address, if known. */
   remoteAddress?: string;
-  /** Its connection can become a stream both ways. */
+  /** Whether the connection can be upgraded to a bidirectional stream. */
   mayUpgrade?: boolean;
-  /** Aborts when the client has gone away. */
+  /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
 
@@ -40,9 +46,12 @@ export interface ApiResponse {
   status: number;
   headers: Record<string, string | string[]>;
   body: Buffer | AsyncIterable<Buffer>;
-  /** What one message is when the client asks over a WebSocket; without it, the answer is an ordinary one. */
+  /**
+   * How to split the body into messages for a WebSocket client. If unset, the body is sent as a plain HTTP
+   * response.
+   */
   messages?: MessageCut;
-  /** With status 101: what the client's connection is to be joined with. */
+  /** For status 101, the upstream side to which the client's connection is relayed. */
   stream?: AgentSide;
   /** To be called when the stream is over. */
   onStreamEnd?: () => void;

@@ -1,4 +1,7 @@
-/** Reports when a response is over, which for watches, logs and streams is long after the handler has returned it. */
+/**
+ * Detects when a response has finished. For watches, logs and streams, this is long after the handler has
+ * returned.
+ */
 import type { ApiRequest, ApiResponse } from './request.ts';
 
 /** Calls `listener` once: when the body has been sent, the stream has ended, or the client has disconnected. */

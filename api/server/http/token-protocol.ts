@@ -1,12 +1,15 @@
 /**
- * Browsers can send no Authorization with a WebSocket. As in Kubernetes, a bearer token may stand among the protocols
- * that a client offers: `base64url.bearer.authorization.k8s.io.<the token in Base64url>`.
+ * Browsers cannot set the Authorization header on a WebSocket. As in Kubernetes, a client may send its bearer
+ * token as a subprotocol instead: `base64url.bearer.authorization.k8s.io.<the token in Base64url>`.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 
 const prefix = 'base64url.bearer.authorization.k8s.io.';
 
-/** Puts the token where others have it; it is no protocol to agree on. */
+/**
+ * Moves the bearer token from the offered subprotocols to the Authorization header, so that it is never
+ * negotiated as a protocol.
+ */
 export function takeToken(headers: IncomingHttpHeaders): void {
   const offered = headers['sec-websocket-protocol']?.split(',').map((word) => word.trim()) ?? [];
   const token = offered.find((word) => word.startsWith(prefix))?.slice(prefix.length);

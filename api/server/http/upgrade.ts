@@ -1,9 +1,9 @@
 /**
- * Sockets whose request asks for an upgrade. The request takes the way of every other one; only its
- * answer differs: a stream to an agent, to which the socket is joined, or a refusal in plain HTTP.
+ * Handles HTTP upgrade requests. They pass through the normal request pipeline. The socket is then either
+ * relayed to a node agent or receives a plain HTTP error.
  *
- * Invariant: a refused socket is closed, so that nothing after the refusal is ever taken for more
- * (CVE-2018-1002105).
+ * Invariant: the socket of a rejected request is closed, so that later bytes on it are never treated as
+ * another request (CVE-2018-1002105).
  */
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
@@ -34,11 +34,11 @@ export interface Upgrade {
 type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 export interface StreamLimits {
-  /** Open at once, over all tasks. */
+  /** The maximum number of open streams, across all tasks. */
   streams: number;
-  /** Without a byte in either direction. */
+  /** How long a stream may carry no data in either direction before it is closed. */
   idleMs: number;
-  /** Of one message from the client; agents take no more than the default. */
+  /** The maximum size of one client message. Node agents reject messages larger than the default. */
   messageBytes: number;
 }
 
@@ -51,7 +51,10 @@ export const usualStreamLimits: StreamLimits = {
 const protocolHeader = 'sec-websocket-protocol';
 const retryAfterSeconds = 1;
 const openTimeoutMs = 30_000;
-/** Error, standard input and outputs, sizes; and one that is too many. */
+/**
+ * The SPDY stream limit for exec and attach: error, stdin, stdout, stderr and resize, plus one to detect an
+ * excess stream.
+ */
 const maxCommandStreams = 6;
 const maxPortStreams = 256;
 
@@ -61,7 +64,10 @@ export class StreamGate {
   readonly #limits: StreamLimits;
   readonly #webSockets: WebSocketServer;
   readonly #open = new Set<Duplex>();
-  /** Not the size of `#open`: a client that keeps a refused socket open must not use up the limit. */
+  /**
+   * The number of upgrade requests being served. Unlike `#open`, it excludes rejected sockets, so that a
+   * client cannot use up the limit by keeping them open.
+   */
   #serving = 0;
 
   constructor(handle: Handle, clock: Clock, limits: StreamLimits = usualStreamLimits) {
@@ -93,7 +99,7 @@ export class StreamGate {
     }
   }
 
-  /** Ends all streams. */
+  /** Closes all open streams. */
   close(): void {
     for (const socket of this.#open) socket.destroy();
   }
@@ -101,7 +107,7 @@ export class StreamGate {
   async #serve(upgrade: Upgrade): Promise<void> {
     const { request } = upgrade;
     if (!isSameOrigin(request))
-      throw new ApiError('Forbidden', 'a page of another origin may open no streams');
+      throw new ApiError('Forbidden', 'cross-origin streaming requests from a browser are not allowed');
     const response = await this.#handle(request);
     const { headers, stream, onStreamEnd } = response;
     if (!stream) return this.#answer(upgrade, response);
@@ -112,7 +118,10 @@ export class StreamGate {
     }
   }
 
-  /** No stream was asked for, but perhaps messages. */
+  /**
+   * Sends a response that is not a bidirectional stream: as WebSocket messages if the client and the response
+   * support that, otherwise as plain HTTP.
+   */
   async #answer(upgrade: Upgrade, response: ApiResponse): Promise<void> {
     const { headers } = upgrade.request;
     const { messages, body } = response;
@@ -125,7 +134,9 @@ export class StreamGate {
     await sendAnswer(client, body, { ...form, clock: this.#clock });
   }
 
-  /** Resolves when the stream is over. */
+  /**
+   * Completes the upgrade and relays the client's connection to `stream`. Resolves when the stream closes.
+   */
   async #join(upgrade: Upgrade, headers: ApiResponse['headers'], stream: AgentSide): Promise<void> {
     if (stream.over === 'bytes') return passBytes(openSocket(upgrade, headers), stream.server);
     if (stream.over === 'spdy') return this.#serveSpdy(upgrade, headers, stream);
@@ -138,7 +149,10 @@ export class StreamGate {
     await relay(new WebSocketStream(client, stream.form), stream.agent, this.#relaying);
   }
 
-  /** A command's streams come one by one; it waits for all that belong to the request. */
+  /**
+   * Serves exec or attach over SPDY. The client opens its streams one at a time, so relaying starts only when
+   * all expected streams are open.
+   */
   async #serveSpdy(
     upgrade: Upgrade,
     headers: ApiResponse['headers'],
@@ -172,9 +186,13 @@ export class StreamGate {
     return { clock: this.#clock, idleMs: this.#limits.idleMs };
   }
 
-  /** Resolves with nothing when the client went away, or its handshake was none. */
+  /**
+   * Performs the WebSocket handshake. Resolves to undefined if the client disconnects or the handshake is
+   * invalid.
+   */
   #upgrade({ raw, socket, head }: Upgrade, protocol: string | undefined): Promise<WebSocket | undefined> {
-    // ws takes no slash in a protocol's name, as kubectl's has one: it is told of none, and the answer given by hand.
+    // The ws library rejects subprotocol names that contain a slash, as kubectl's does. Hide the header from
+    // ws and add the response header manually.
     delete raw.headers[protocolHeader];
     const answer = (lines: string[]): void => {
       if (protocol !== undefined) lines.push(`Sec-WebSocket-Protocol: ${protocol}`);
@@ -192,7 +210,10 @@ export class StreamGate {
   }
 }
 
-/** Answers the handshake by hand, and gives the connection from its first byte on. */
+/**
+ * Writes the 101 response manually and returns the raw socket, including any bytes already read after the
+ * headers.
+ */
 function openSocket({ socket, head }: Upgrade, headers: ApiResponse['headers']): Duplex {
   const lines = Object.entries(headers).flatMap(([name, values]) =>
     [values].flat().map((value) => `${name}: ${value}\r\n`),
@@ -202,7 +223,10 @@ function openSocket({ socket, head }: Upgrade, headers: ApiResponse['headers']):
   return socket;
 }
 
-/** Resolves when both are over; the client gets all that the server has said. */
+/**
+ * Pipes data in both directions and resolves when both sides have closed. All data from the server is flushed
+ * to the client first.
+ */
 function passBytes(client: Duplex, server: Duplex): Promise<void> {
   client.pipe(server).pipe(client);
   return new Promise((resolve) => {
@@ -216,14 +240,15 @@ function passBytes(client: Duplex, server: Duplex): Promise<void> {
 }
 
 function tooMany(open: number): ApiError {
-  return new ApiError('TooManyRequests', `${open} streams are open, please try again later`, {
+  return new ApiError('TooManyRequests', `too many open streams (${open}), please try again later`, {
     retryAfterSeconds,
   });
 }
 
 /**
- * A browser shows its client certificate to whatever page asks. Programs send no origin, or a made-up one, as Go's do; no
- * page can hide that it is in a browser.
+ * Returns false for a cross-origin request from a browser, which would present its client certificate on
+ * behalf of any web page. Other clients are exempt because some, such as Go's, send an arbitrary Origin. A
+ * page cannot remove the headers that identify a browser.
  */
 function isSameOrigin({ headers }: ApiRequest): boolean {
   const { origin, host } = headers;
@@ -231,13 +256,13 @@ function isSameOrigin({ headers }: ApiRequest): boolean {
   return origin === undefined || !isBrowser || (URL.canParse(origin) && new URL(origin).host === host);
 }
 
-/** Anything but a stream was asked for, with a header nobody needs. */
+/** Sends a plain HTTP response to a request that has an Upgrade header but needs no upgrade. */
 async function answerPlainly(socket: Duplex, { status, headers, body }: ApiResponse): Promise<void> {
   const length = Buffer.isBuffer(body) ? { 'content-length': String(body.length) } : {};
   const lines = Object.entries({ ...headers, ...length, connection: 'close' });
   const head = lines.map(([name, value]) => `${name}: ${[value].flat().join(', ')}`).join('\r\n');
   socket.write(`HTTP/1.1 ${status} -\r\n${head}\r\n\r\n`);
-  // Without a length, the end of the connection is the end of the body.
+  // Without a Content-Length, closing the connection marks the end of the body.
   await pipeline(Readable.from(Buffer.isBuffer(body) ? [body] : body), socket).catch(() => {});
 }
 
