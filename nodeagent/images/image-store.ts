@@ -1,12 +1,13 @@
 /**
- * Images on disk, ready to run. Several agents and the CLI may share one directory without a lock:
+ * The on-disk store of unpacked images. Several agents and the CLI can share it without a lock, because
+ * entries appear atomically by a rename:
  *
- *   images/<sha256 hex>/  rootfs/ (unpacked once), meta.json           appears whole, by a rename
- *   blobs/sha256/<hex>    manifests, configurations and layers as they came; verified, by a rename
- *   names/<escaped name>  what it stands for (image-names.ts)           replaced whole, by a rename
- *   access/<hex>.json     who may use it (image-access.ts)
+ *   images/<sha256 hex>/  rootfs/ (unpacked once) and meta.json
+ *   blobs/sha256/<hex>    verified manifests, configurations and layers, as downloaded
+ *   names/<escaped name>  the digest that a name refers to (image-names.ts)
+ *   access/<hex>.json     the credentials that may use a private image (image-access.ts)
  *
- * Invariant: whoever sees a name finds its image complete. Images are never changed once there.
+ * Invariant: a name always refers to a complete image. Stored images are immutable.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
@@ -19,21 +20,21 @@ import { lookUp, readNames } from './image-names.ts';
 import { readJson, writeWhole } from './whole-file.ts';
 
 export interface Image {
-  /** Normal forms, sorted. */
+  /** The image's normalized names, sorted. */
   names: string[];
-  /** `sha256:…` of its manifest. */
+  /** The digest (`sha256:…`) of the image's manifest. */
   digest: string;
   sizeBytes: number;
 }
 
-/** An image found and ready to run. */
+/** An unpacked image that a container can be started from. */
 export interface ReadyImage {
   digest: string;
   rootfs: string;
   config: ImageConfig;
 }
 
-/** Runs `work` in a directory of its own beside the images, which is gone afterwards. */
+/** Runs `work` in a new temporary directory inside the image store, and deletes the directory afterwards. */
 export async function inScratch<T>(directory: string, work: (scratch: string) => Promise<T>): Promise<T> {
   const scratch = join(directory, 'tmp', randomUUID());
   await mkdir(scratch, { recursive: true, mode: 0o755 });
@@ -44,7 +45,7 @@ export async function inScratch<T>(directory: string, work: (scratch: string) =>
   }
 }
 
-/** All images, by their first name. */
+/** Lists all images, sorted by their first name. */
 export async function listImages(directory: string): Promise<Image[]> {
   const named = new Map<string, string[]>();
   for (const [name, { digest }] of await readNames(directory))
@@ -58,19 +59,22 @@ export async function listImages(directory: string): Promise<Image[]> {
   return images.flat().sort((a, b) => ((a.names[0] ?? '') < (b.names[0] ?? '') ? -1 : 1));
 }
 
-/** Compressed and unpacked; undefined when the image is not here. */
+/**
+ * Returns the image's size in bytes (compressed layers plus unpacked files), or undefined if it is not on the
+ * node.
+ */
 export async function sizeOf(directory: string, digest: string): Promise<number | undefined> {
   return (await readMeta(directory, digest))?.sizeBytes;
 }
 
-/** It is used, now. */
+/** Records that the image was just used, which delays its garbage collection. */
 export async function touchImage(directory: string, digest: string, nowMs: number): Promise<void> {
   const path = join(imageDirectory(directory, digest), 'meta.json');
-  // Gone meanwhile: whoever wants it will find that out.
+  // Ignore an image that was just deleted: the caller finds out when it tries to use the image.
   await utimes(path, nowMs / 1000, nowMs / 1000).catch(() => {});
 }
 
-/** Undefined when no image of that name or digest is here. */
+/** Finds a local image by name or digest. Returns undefined if there is none. */
 export async function findImage(directory: string, reference: string): Promise<ReadyImage | undefined> {
   const name = parseReference(reference);
   const digest = name && (await digestNamed(directory, name));
@@ -85,9 +89,9 @@ export async function imageAt(directory: string, digest: string): Promise<ReadyI
 
 async function digestNamed(directory: string, name: ImageName): Promise<string | undefined> {
   const normal = normalText(name);
-  // The id of an image that was loaded.
+  // A bare digest is the ID of an image that was loaded from an archive.
   if (isDigest(normal)) return normal;
-  // The digest of a manifest for many machines stands for the one of this machine's.
+  // Look up the name first: the digest of a multi-platform index maps to this platform's image.
   const named = await lookUp(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }
@@ -97,8 +101,8 @@ export async function makeBlobDirectory(directory: string): Promise<void> {
 }
 
 /**
- * Takes the blobs of a layout beside the store. A tool that wrote straight into the store would show others
- * half a blob: skopeo empties a manifest that is there and writes it again.
+ * Moves the blobs of a temporary OCI layout into the store. Tools must not write to the store directly,
+ * because readers could see a partial blob: skopeo truncates and rewrites existing manifests.
  */
 export async function moveBlobs(layout: string, directory: string): Promise<void> {
   await makeBlobDirectory(directory);
@@ -115,7 +119,7 @@ interface Meta {
   sizeBytes: number;
 }
 
-/** Undefined when the image is not here, just being removed, or damaged. */
+/** Reads an image's metadata. Returns undefined if the image is missing, being removed or corrupt. */
 export function readMeta(directory: string, digest: string): Promise<Meta | undefined> {
   return readJson(join(imageDirectory(directory, digest), 'meta.json'));
 }
@@ -128,7 +132,9 @@ export function blobPath(directory: string, digest: string): string {
   return join(directory, 'blobs', ...(digest.split(':') as [string, string]));
 }
 
-/** Its manifest, as it came and as tools want it, and what that names. */
+/**
+ * Returns the digests of an image's blobs: its manifest (original and OCI form), configuration and layers.
+ */
 export async function blobsOf(directory: string, digest: string): Promise<string[]> {
   const bytes = await readFile(blobPath(directory, digest)).catch(() => undefined);
   if (!bytes) return [];
@@ -137,7 +143,7 @@ export async function blobsOf(directory: string, digest: string): Promise<string
     const [plain] = layoutIndex(ociManifest(bytes)).manifests;
     return [digest, plain.digest, config.digest, ...layers.map((layer) => layer.digest)];
   } catch {
-    // It is damaged, and names nothing any more.
+    // The manifest is corrupt, so the blobs that it references are unknown.
     return [digest];
   }
 }

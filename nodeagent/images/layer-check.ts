@@ -1,9 +1,9 @@
 /**
- * Looks through the layers of an image before anything of them is written: what leads out of the image, is a
- * device of the machine, or grows without bound is refused here, with the name of the entry.
+ * Validates an image's layers before they are unpacked. Rejects paths that escape the root and device nodes,
+ * naming the entry, and images that exceed the size limits.
  *
- * Absolute paths, and whatever a symbolic link names, are meant inside the image: unpacking never leaves it.
- * Set-user-id bits stay as they are: containers run with no-new-privileges, so they give nobody anything.
+ * Absolute paths and symlink targets are allowed, because unpacking resolves them inside the image. Setuid
+ * bits are allowed, because containers run with no-new-privileges.
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
@@ -12,16 +12,16 @@ import { plainBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 
 export interface LayerLimits {
-  /** Of all layers together, unpacked. */
+  /** The maximum unpacked size of all layers together. */
   maxBytes: number;
   maxEntries: number;
 }
 
 const defaultLimits: LayerLimits = { maxBytes: 64 * 1024 ** 3, maxEntries: 2_000_000 };
-/** What a file takes on the disk besides its content. */
+/** The estimated disk overhead of a file, in addition to its content. */
 const entryBytes = 512;
 
-/** Gives how many bytes the layers unpack to. Throws ApiError BadRequest. */
+/** Validates the layers and returns their total unpacked size in bytes. Throws ApiError BadRequest. */
 export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
   limits: LayerLimits = defaultLimits,
@@ -35,23 +35,25 @@ export async function checkLayers(
         if (problem !== undefined) throw refused(`${JSON.stringify(entry.path)} ${problem}`);
         bytes += entryBytes + (isFile(entry) ? entry.size : 0);
         entries++;
-        if (bytes > limits.maxBytes) throw refused(`it unpacks to more than ${formatBytes(limits.maxBytes)}`);
-        if (entries > limits.maxEntries) throw refused(`it has more than ${limits.maxEntries} files`);
+        if (bytes > limits.maxBytes)
+          throw refused(`the image unpacks to more than ${formatBytes(limits.maxBytes)}`);
+        if (entries > limits.maxEntries) throw refused(`the image has more than ${limits.maxEntries} files`);
       }
     } catch (error) {
       const { message } = asApiError(error);
-      throw new ApiError('BadRequest', `layer ${digest.slice(0, 19)} is refused: ${message}`);
+      throw new ApiError('BadRequest', `invalid image layer ${digest.slice(0, 19)}: ${message}`);
     }
   }
   return bytes;
 }
 
 function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefined {
-  if (leadsUp(path)) return 'leads out of the image';
-  if (type === 'link' && leadsUp(linkPath)) return `is a link that leads out of the image, to ${linkPath}`;
+  if (leadsUp(path)) return 'is a path outside the image root';
+  if (type === 'link' && leadsUp(linkPath))
+    return `is a hard link to a path outside the image root: ${linkPath}`;
   if (type === 'character-device' || type === 'block-device')
-    // What lies in /dev is hidden by the container's own.
-    return /^(\.\/)?dev\//.test(path) ? undefined : 'is a device';
+    // Device nodes under /dev are harmless, because the container's own /dev mount hides them.
+    return /^(\.\/)?dev\//.test(path) ? undefined : 'is a device node outside /dev';
   if (type === 'sparse-file') return 'is a sparse file';
   if (type === 'unknown') return 'is a sparse file or has an unknown type';
   return undefined;

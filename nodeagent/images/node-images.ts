@@ -1,4 +1,4 @@
-/** The images of one node, with all that looks after them: pulls, collection, preloading, administrators' requests. */
+/** Wires together image management for a node: pulls, garbage collection, preloading and the admin API. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { containerSpec, type TaskRecord } from '../task/task-record.ts';
@@ -15,7 +15,9 @@ export interface NodeImagesOptions {
   preloadDirectory: string;
   registriesFile?: string;
   registryAuthFile?: string;
-  /** Of the disk: from where to where images are collected. */
+  /**
+   * Image garbage collection starts when disk usage exceeds the high percentage, and stops at the low one.
+   */
   imageGcHighPercent: number;
   imageGcLowPercent: number;
   imageGcMinAgeSeconds: number;
@@ -24,7 +26,7 @@ export interface NodeImagesOptions {
 export interface NodeImagesParts {
   records: () => TaskRecord[];
   peers: ImagePeers;
-  /** Images came or went. */
+  /** Called after images are added or removed. */
   onChange: () => void;
   clock: Clock;
   logger: Logger;
@@ -59,7 +61,10 @@ export class NodeImages {
     this.requests = new ImageRequests({ directory, puller: this.puller, collector, uses, onChange, clock });
   }
 
-  /** Throws ApiError BadRequest when the registries file is wrong. */
+  /**
+   * Reads the registries file and creates the image manager. Throws ApiError BadRequest if the file is
+   * invalid.
+   */
   static async open(options: NodeImagesOptions, parts: NodeImagesParts): Promise<NodeImages> {
     const { imageDirectory: directory, registriesFile, registryAuthFile: authFile } = options;
     const registries = await readRegistries(registriesFile);
@@ -74,7 +79,7 @@ export class NodeImages {
     });
   }
 
-  /** Resolves when what is to be preloaded is there. */
+  /** Preloads images, then starts garbage collection. Resolves when preloading has finished. */
   async start(): Promise<void> {
     const { imageDirectory, preloadDirectory } = this.#options;
     await preloadImages(imageDirectory, preloadDirectory, this.#logger);
@@ -86,7 +91,7 @@ export class NodeImages {
   }
 }
 
-/** What a task runs from, and what it would be started from again. */
+/** Returns the images that a task's containers are running from or would be restarted from. */
 function usesOf(record: TaskRecord): ImageUse[] {
   if (record.cleaned) return [];
   const { name, namespace } = record.task.metadata;

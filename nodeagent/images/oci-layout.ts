@@ -1,10 +1,16 @@
-/** One image of the store as an OCI layout, for the tools that read those: its blobs are links, and only read. */
+/**
+ * Presents a stored image as an OCI layout for skopeo and umoci. The layout's blobs are symlinks and must
+ * only be read.
+ */
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { layoutIndex, parseManifest, sha256 } from './image-manifest.ts';
 import { blobPath } from './image-store.ts';
 
-/** The image is called `image` in it. `manifest` is in OCI's words; what `own` has files for is not taken from the store. */
+/**
+ * Creates an OCI layout at `path` with one image, named `image`. `manifest` must use OCI media types. `own`
+ * maps digests to files to use instead of the store's blobs.
+ */
 export async function linkLayout(
   directory: string,
   path: string,

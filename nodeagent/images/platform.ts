@@ -1,6 +1,7 @@
 /**
- * Which of an image's manifests runs on this machine. Variants are requirements on the processor: of those that it
- * meets the highest is best, as for containerd. Without one, the oldest processors will do.
+ * Selects the manifest of a multi-platform image that runs on this machine. A variant is a CPU requirement;
+ * like containerd, the agent prefers the highest one that the CPU meets. A manifest without a variant runs on
+ * the baseline CPU.
  */
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -12,14 +13,17 @@ interface Platform {
   variant: string;
 }
 
-/** What each level needs beyond the one below (x86-64 psABI), as the kernel calls it; a name after a bar will do, too. */
+/** The CPU flags, as named in /proc/cpuinfo, that each x86-64 psABI level adds to the previous level. */
 const amd64Levels = [
   ['v2', 'cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3'],
   ['v3', 'avx avx2 bmi1 bmi2 f16c fma abm movbe xsave'],
   ['v4', 'avx512f avx512bw avx512cd avx512dq avx512vl'],
 ] as const;
 
-/** The best first. Throws ApiError NotFound when there is none. */
+/**
+ * Returns the manifests that can run on this machine, best match first. Throws ApiError NotFound if there are
+ * none.
+ */
 export function manifestsForHere(
   manifests: readonly PlatformManifest[],
   here: readonly Platform[] = platformsHere(),
@@ -34,16 +38,22 @@ export function isForHere(platform: ImagePlatform): boolean {
   return rankOf(platform, platformsHere()) >= 0;
 }
 
-/** Says what it is made for instead. */
+/**
+ * Returns the error for an image that does not support this platform, listing the platforms that it does
+ * support.
+ */
 export function notForHere(platforms: readonly ImagePlatform[]): ApiError {
   const made = platforms.flatMap(({ os, architecture: machine, variant }) =>
     os === undefined || os === 'unknown' ? [] : [os, machine, variant].filter(Boolean).join('/'),
   );
   const others = made.length > 0 ? `, only for ${[...new Set(made)].slice(0, 10).join(', ')}` : '';
-  return new ApiError('NotFound', `the image is not made for linux/${architecture()}${others}`);
+  return new ApiError('NotFound', `the image is not available for linux/${architecture()}${others}`);
 }
 
-/** Its place among what this machine runs; the last one for what says nothing, -1 for what it cannot run. */
+/**
+ * Ranks a platform; lower is better. Returns the last rank if no architecture is given, and -1 if this
+ * machine cannot run it.
+ */
 function rankOf(
   { os = 'linux', architecture: machine, variant }: ImagePlatform,
   here: readonly Platform[],
@@ -54,7 +64,7 @@ function rankOf(
   return here.findIndex((each) => each.architecture === machine && each.variant === wanted);
 }
 
-/** What this machine runs, the best first. */
+/** Returns the platforms that this machine can run, best match first. */
 export function platformsHere(
   machine = architecture(),
   cpuinfo: () => string = () => readFileSync('/proc/cpuinfo', 'utf8'),
@@ -79,7 +89,7 @@ function amd64Variants(cpuinfo: string): string[] {
   return amd64Levels.slice(0, missing < 0 ? undefined : missing).map(([variant]) => variant);
 }
 
-/** The one that is meant when nothing is said, unsaid. */
+/** Normalizes an architecture's default variant, such as arm64/v8, to the empty string. */
 function plainVariant(made: string, variant = ''): string {
   const usual: Record<string, string> = { amd64: 'v1', arm64: 'v8', arm: 'v7' };
   return variant === usual[made] ? '' : variant;

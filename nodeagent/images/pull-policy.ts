@@ -1,11 +1,14 @@
-/** When a registry is asked for an image that may be on the node already: `imagePullPolicy`, and its default. Pure. */
+/** Defines `imagePullPolicy` and its default. Has no side effects. */
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import type { NamedImage } from './image-names.ts';
 
 export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never';
 
-/** Kubernetes' default: what may change under its name is asked for each time. `known`: what the node has by that name. */
+/**
+ * Returns the default pull policy: as in Kubernetes, Always for the `latest` tag and IfNotPresent otherwise.
+ * `known` is the local image with that name.
+ */
 export function defaultPullPolicy({ tag }: ImageName, known?: NamedImage): PullPolicy {
-  // What somebody loaded by hand under this name is what he wants to run.
+  // Unlike in Kubernetes, a `latest` image that a user loaded from an archive is not replaced by a pull.
   return tag === 'latest' && known?.origin !== 'loaded' ? 'Always' : 'IfNotPresent';
 }

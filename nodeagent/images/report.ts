@@ -1,4 +1,4 @@
-/** How far something is that takes long, in a few words: `412Mi of 1160Mi`. Called as often as it changes. */
+/** A callback that receives a short progress message, such as `412Mi of 1160Mi`, on every change. */
 export type Report = (progress: string) => void;
 
 export const silentReport: Report = () => {};

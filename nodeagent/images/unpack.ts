@@ -1,6 +1,6 @@
 /**
- * Makes an image ready to run out of its blobs: looks through its layers, unpacks them over each other, and lets
- * the result appear whole, by a rename.
+ * Unpacks an image from its blobs: validates the layers, applies them in order and publishes the result
+ * atomically with a rename.
  */
 import { createWriteStream } from 'node:fs';
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
@@ -14,21 +14,24 @@ import { blobPath, imageDirectory, readMeta } from './image-store.ts';
 import { checkLayers } from './layer-check.ts';
 import { linkLayout } from './oci-layout.ts';
 
-/** No disk that is of use is slower. */
+/** The slowest disk throughput (1 MB/s) that timeouts allow for. */
 const slowestBytesPerMs = 1000;
 const leastTimeoutMs = 600_000;
 
-/** How long a tool may take that reads or writes so much. */
+/** Returns the timeout for an external tool that reads or writes this many bytes. */
 export function timeoutFor(bytes: number): number {
   return leastTimeoutMs + Math.ceil(bytes / slowestBytesPerMs);
 }
 
-/** All blobs of the image must be here. `scratch` is the caller's. Throws ApiError BadRequest or InsufficientStorage. */
+/**
+ * Unpacks an image whose blobs are all in the store. The caller cleans up `scratch`. Throws ApiError
+ * BadRequest or InsufficientStorage.
+ */
 export async function unpackImage(directory: string, digest: string, scratch: string): Promise<void> {
   const home = imageDirectory(directory, digest);
   if (await stat(home).catch(() => undefined)) {
     if (await readMeta(directory, digest)) return;
-    // It is damaged: nobody finds it, or runs from it.
+    // A directory without valid metadata is corrupt. No container can be using it, so unpack it again.
     await rm(home, { recursive: true, force: true });
   }
   const bytes = await readFile(blobPath(directory, digest));
@@ -46,21 +49,25 @@ export async function unpackImage(directory: string, digest: string, scratch: st
   await linkLayout(directory, layout, { manifest, own: readable.files });
   const source = ['--image', `${layout}:image`, join(staged, 'rootfs')];
   const timeoutMs = timeoutFor(unpackedBytes);
-  // Without root all files are the user's own.
+  // When not running as root, unpack all files as owned by the current user.
   const owners = process.getuid?.() === 0 ? [] : ['--rootless'];
   await runCommand('umoci', ['raw', 'unpack', ...owners, ...source], { timeoutMs });
   const sizeBytes = layers.reduce((sum, { size }) => sum + size, unpackedBytes);
   await writeFile(join(staged, 'meta.json'), JSON.stringify({ config, sizeBytes }));
-  // A power failure must not leave an image whose files are empty.
+  // Flush before the rename, so that a power failure cannot leave an image with empty files.
   await runCommand('sync', ['--file-system', staged], { timeoutMs });
   await mkdir(join(directory, 'images'), { recursive: true, mode: 0o755 });
-  // Somebody else may have been faster; the same digest is the same image.
+  // A concurrent unpack may have finished first. That is fine, because the same digest means the same
+  // content.
   await rename(staged, home).catch(async (error: unknown) => {
     if (!(await stat(home).catch(() => undefined))) throw error;
   });
 }
 
-/** umoci knows plain and gzipped layers, by their media types alone: others it gets plain, in files of their own. */
+/**
+ * Prepares layers for umoci, which supports only uncompressed and gzip layers and relies on their media
+ * types. Other formats are decompressed to temporary files.
+ */
 async function readableLayers(
   directory: string,
   layers: readonly Descriptor[],
@@ -75,7 +82,7 @@ async function readableLayers(
     if (compression === 'gzip') return { ...layer, mediaType: `${mediaType}+gzip` };
     const file = join(scratch, `plain-${index}`);
     await pipeline(plainBytes(blob), createWriteStream(file, { mode: 0o600 }));
-    // Of the plain layer, the configuration has the digest.
+    // The digest of an uncompressed layer is its diff ID in the image configuration.
     const digest = diffIds[index] ?? '';
     files.set(digest, file);
     return { mediaType, digest, size: (await stat(file)).size };

@@ -1,9 +1,15 @@
-/** Small files of the image store, replaced whole: a reader sees the old or the new one, also after a power failure. */
+/**
+ * Atomic writes for the image store's small files. A reader sees either the old or the new content, even
+ * after a power failure.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-/** `directory`: the image store, on whose file system the draft is written. */
+/**
+ * Writes a file atomically. The temporary file is created in `directory`, the image store, so that it is on
+ * the same file system.
+ */
 export async function writeWhole(directory: string, path: string, content: string | Buffer): Promise<void> {
   const drafts = join(directory, 'tmp');
   await mkdir(drafts, { recursive: true, mode: 0o755 });
@@ -13,7 +19,7 @@ export async function writeWhole(directory: string, path: string, content: strin
   await rename(draft, path);
 }
 
-/** Undefined when there is no such file, or nothing of use in it. */
+/** Reads a JSON file. Returns undefined if it is missing or invalid. */
 export async function readJson<T>(path: string): Promise<T | undefined> {
   try {
     return JSON.parse(await readFile(path, 'utf8'));

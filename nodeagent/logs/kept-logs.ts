@@ -1,6 +1,7 @@
 /**
- * Logs of tasks that are gone: they stay on their node beside a copy of the task's record, by which they are read as any others, for
- * a while and within a size. On a disk that gets full they go first.
+ * Retains the logs of deleted tasks on the node, up to an age and size limit. A copy of the task's record is
+ * stored with them, so they can be read like other logs. They are the first thing deleted when the disk fills
+ * up.
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,10 +12,10 @@ import type { TaskRecord } from '../task/task-record.ts';
 
 export interface KeptLogsOptions {
   logDirectory: string;
-  /** 0: they go with their task. */
+  /** How long to retain logs. If 0, logs are deleted with their task. */
   keepMs: number;
   keepBytes: number;
-  /** They are copied elsewhere first, and stay long enough for that. */
+  /** Whether logs are shipped elsewhere. If so, they are retained long enough to be shipped. */
   areCopied?: boolean;
   clock: Clock;
   logger: Logger;
@@ -36,13 +37,16 @@ export class KeptLogs {
     this.#options = options;
   }
 
-  /** Removes what is too old, or too much. */
+  /** Returns a loop that deletes retained logs that exceed the age or size limit. */
   loop(): Loop {
     const { clock, logger } = this.#options;
     return new Loop({ name: 'kept-logs', step: () => this.#bound(), intervalMs, clock, logger });
   }
 
-  /** The task is over, and forgotten otherwise. */
+  /**
+   * Retains the logs of a task that the agent is removing, or deletes them if they are empty or retention is
+   * off.
+   */
   async keep(record: TaskRecord): Promise<void> {
     const { logDirectory, keepMs, areCopied = false } = this.#options;
     const directory = join(logDirectory, record.uid);
@@ -53,7 +57,7 @@ export class KeptLogs {
     await rename(`${path}.part`, path);
   }
 
-  /** Undefined: there is none of that uid. */
+  /** Returns the record of a deleted task whose logs are retained, or undefined if there is none. */
   async find(uid: string): Promise<TaskRecord | undefined> {
     if (!/^[\w-]+$/.test(uid)) return undefined;
     try {
@@ -61,7 +65,7 @@ export class KeptLogs {
         await readFile(join(this.#options.logDirectory, uid, recordFile), 'utf8'),
       ) as TaskRecord;
     } catch {
-      // Also when the machine went down while it was written: others must not wait for it.
+      // Also ignore a record that a crash left corrupt, so that it does not block other tasks' logs.
       return undefined;
     }
   }

@@ -1,10 +1,15 @@
-/** Tells when a log may have grown: by inotify where the kernel has room for it, in any case after a while. */
+/**
+ * Signals when a log may have grown. Uses inotify if a watch is available, and always polls as a fallback.
+ */
 import type { FSWatcher } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { watchDirectory } from '../watch-directory.ts';
 
-/** Also how soon it is seen that the container, or the wish to follow it, is over. */
+/**
+ * The polling interval. It also bounds how long it takes to notice that the container exited or the client
+ * disconnected.
+ */
 const pollMs = 100;
 
 export class LogChanges {
@@ -21,7 +26,7 @@ export class LogChanges {
     });
   }
 
-  /** Resolves at once when something was written since it last resolved. */
+  /** Waits for the next change or poll. Resolves immediately if the log changed since the previous call. */
   async next(): Promise<void> {
     if (!this.#changed)
       await new Promise<void>((resolve) => {

@@ -1,4 +1,7 @@
-/** Files of logs that grew faster than they were looked at: of those only the end is kept, once nobody writes to them. */
+/**
+ * Trims log files that grew too large between rotation checks. Only the end is retained, and only files that
+ * are no longer written to are trimmed.
+ */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { open, rename, rm, stat, utimes } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -6,7 +9,10 @@ import { pipeline } from 'node:stream/promises';
 const newline = 0x0a;
 const blockBytes = 64 * 1024;
 
-/** Nothing when there is no such file, or no more of it. Who reads it goes on: the copy has its time (log-reader.ts). */
+/**
+ * Trims a file to its last `maxBytes`, if it exists and is larger. The mtime is preserved so that active
+ * readers recognize the file (log-reader.ts).
+ */
 export async function keepEnd(path: string, maxBytes: number): Promise<void> {
   const before = await stat(path).catch(() => undefined);
   if (!before || before.size <= maxBytes) return;
@@ -21,7 +27,7 @@ export async function keepEnd(path: string, maxBytes: number): Promise<void> {
   }
 }
 
-/** Where the first entry behind that byte begins. */
+/** Returns the offset of the first log entry that starts after byte `behind`. */
 async function nextEntry(path: string, behind: number): Promise<number> {
   const file = await open(path, 'r');
   try {
@@ -29,7 +35,7 @@ async function nextEntry(path: string, behind: number): Promise<number> {
       const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(blockBytes), 0, blockBytes, at);
       const end = buffer.subarray(0, bytesRead).indexOf(newline);
       if (end >= 0) return at + end + 1;
-      // One line, and nothing else.
+      // The rest of the file is a single line, so cut in the middle of it.
       if (bytesRead === 0) return behind;
     }
   } finally {

@@ -1,25 +1,25 @@
 /**
- * Where logs lie: `<log dir>/<task uid>/<container>/<start>.log`, rotated to `.log.1` (newest) … `.log.4`.
- * Paths are made from uids and validated names only.
+ * Log file paths: `<log dir>/<task uid>/<container>/<start>.log`, rotated to `.log.1` (newest) … `.log.4`.
+ * Paths are built only from UIDs and validated names.
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Of one start. */
+/** The maximum number of log files for one run of a container. */
 export const maxLogFiles = 5;
 
-/** Names of the older files beside the one that is written to, the newest first. */
+/** Returns the paths of a log's rotated files, newest first. */
 export function rotatedPaths(path: string): string[] {
   return Array.from({ length: maxLogFiles - 1 }, (_, index) => `${path}.${index + 1}`);
 }
 
 export interface LogPaths {
   current(start: number): string;
-  /** All files of starts before `start`, those that say how far they were copied too. */
+  /** Lists all files of container runs before `start`, including their copy checkpoints. */
   olderThan(start: number): Promise<string[]>;
-  /** The files of one start, oldest first. */
+  /** Lists the log files of one container run, oldest first. */
   of(start: number): Promise<string[]>;
-  /** Numbers of the starts that have a log, newest first. */
+  /** Lists the numbers of the container runs that have a log, newest first. */
   starts(): Promise<number[]>;
 }
 

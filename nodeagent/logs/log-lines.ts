@@ -1,10 +1,10 @@
 /**
- * The lines of a container's log file as conmon writes it (k8s-file, the same as CRI's):
+ * Parses container logs in the format that conmon writes (k8s-file, the same as the CRI log format):
  *
- *   2026-11-21T00:09:54.588719019+00:00 stdout F text        F: the line is whole; P: it goes on in the next entry
+ *   2026-11-21T00:09:54.588719019+00:00 stdout F text      F: ends a line; P: continued in the next entry
  *
- * Pure. The unconfined driver writes plain text: no times, each line whole.
- * Invariant: bytes stay what they are, and no more than `maxEntryBytes` wait for a line's end.
+ * The unconfined driver writes plain text without timestamps instead. Does no I/O.
+ * Invariant: bytes are never altered, and at most `maxEntryBytes` are buffered while waiting for a newline.
  */
 
 export type LogFormat = 'k8s-file' | 'plain';
@@ -14,16 +14,19 @@ export interface LogEntry {
   time: string;
   stream: 'stdout' | 'stderr';
   text: Buffer;
-  /** Ends a line. */
+  /** Whether this entry ends a line, as opposed to being a partial line. */
   isEnd: boolean;
 }
 
 const newline = 0x0a;
 const space = 0x20;
-/** conmon's entries are far shorter; plain text may have lines without end. */
+/**
+ * The buffer limit for one entry. conmon's entries are much shorter, but plain-text lines can be of any
+ * length.
+ */
 const maxEntryBytes = 64 * 1024;
 
-/** Cuts bytes, as they come, into entries; keeps what is not a whole entry yet. */
+/** Splits a byte stream into log entries, buffering an incomplete last entry. */
 export class LogLines {
   readonly #format: LogFormat;
   #rest: Buffer = Buffer.alloc(0);
@@ -44,12 +47,12 @@ export class LogLines {
     return this.#rest.length > maxEntryBytes ? [...entries, ...this.#takeRest()] : entries;
   }
 
-  /** Of what was pushed, the end that is no whole entry yet. */
+  /** The number of buffered bytes that do not form a complete entry yet. */
   get restBytes(): number {
     return this.#rest.length;
   }
 
-  /** What stands at the end without a newline. */
+  /** Returns the unterminated last line of a plain-text log, if there is one. */
   flush(): LogEntry[] {
     return this.#rest.length === 0 || this.#format !== 'plain' ? [] : this.#takeRest();
   }
@@ -61,7 +64,7 @@ export class LogLines {
   }
 }
 
-/** What has not the form of an entry is taken for a line of text. */
+/** Parses one log line. A line that is not in the k8s-file format is treated as plain stdout text. */
 export function parseEntry(line: Buffer, format: LogFormat): LogEntry {
   const timeEnd = line.indexOf(space);
   const streamEnd = line.indexOf(space, timeEnd + 1);
@@ -79,7 +82,7 @@ export function parseEntry(line: Buffer, format: LogFormat): LogEntry {
 
 const lineFeed = Buffer.from('\n');
 
-/** Entries as people read them; a time stands once, at the beginning of its line. */
+/** Formats log entries for display. A line made of several entries gets one timestamp, at its start. */
 export class LogPrinter {
   readonly #timestamps: boolean;
   #atLineStart = true;

@@ -1,25 +1,26 @@
 /**
- * Reads a log from a byte of its text on, as dashboards do that ask again and again for what is new. Where such a byte
- * stands in the files is known only from reading them: marks are kept along the way, and who comes next begins at one.
+ * Reads a log from a byte offset in its formatted text, for dashboards that poll for new output. Mapping such
+ * an offset to a file position requires reading the files, so positions ("marks") are cached for later
+ * requests.
  *
- * Invariant: a byte keeps its number for as long as its log has marks, also when the oldest file is gone.
+ * Invariant: offsets stay stable while the log has cached marks, even after its oldest file is deleted.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { type LogEntry, LogLines, LogPrinter } from './log-lines.ts';
 import type { LogSource } from './log-reader.ts';
 
 export interface OffsetQuery {
-  /** In the text as it is printed. */
+  /** The offset in the formatted output, not in the log files. */
   offsetBytes: number;
   limitBytes?: number;
   stream?: LogEntry['stream'] | undefined;
 }
 
-/** An entry begins there. */
+/** Maps the start of an entry in a log file to its offset in the formatted output. */
 interface Mark {
   ino: number;
   atBytes: number;
-  /** How much text is before it. */
+  /** The number of bytes of formatted output before this entry. */
   textBytes: number;
 }
 
@@ -29,15 +30,20 @@ interface LogFile {
 }
 
 const chunkBytes = 64 * 1024;
-/** Of text: so much is read again at most. */
+/** The spacing of marks in bytes of output, which bounds how much a request must read again. */
 const betweenMarks = 256 * 1024;
-/** A mark is small, and a log that is too long unread is read from its start. */
+/**
+ * The number of logs whose marks are cached. The least recently read log is evicted, and is next read from
+ * its start.
+ */
 const mostLogs = 1000;
 
 export class LogOffsets {
   readonly #marks = new Map<string, Mark[]>();
 
-  /** What is there now; nothing when that is less than the offset. */
+  /**
+   * Yields the log's current output from the offset. Yields nothing if the log is shorter than the offset.
+   */
   async *read(source: LogSource, query: OffsetQuery): AsyncGenerator<Buffer> {
     const files = await openAll(source.files);
     try {
@@ -52,7 +58,7 @@ export class LogOffsets {
     { files: paths, format }: LogSource,
     { offsetBytes, limitBytes = Number.POSITIVE_INFINITY, stream }: OffsetQuery,
   ): AsyncGenerator<Buffer> {
-    // Plain text is emptied in place: a mark in it may mean another byte by now.
+    // Plain-text logs are truncated in place, which would invalidate cached marks.
     const marks = format === 'plain' ? [] : this.#marksOf(`${paths.at(-1)} ${stream}`, files);
     const start = marks.findLast(({ textBytes }) => textBytes <= offsetBytes) ?? marks[0];
     const [lines, printer] = [new LogLines(format), new LogPrinter(false)];
@@ -86,7 +92,7 @@ export class LogOffsets {
     }
   }
 
-  /** Those in files that are still there, in order. */
+  /** Returns a log's cached marks in order, dropping the marks of deleted files. */
   #marksOf(log: string, files: readonly LogFile[]): Mark[] {
     const known = (this.#marks.get(log) ?? []).filter((mark) => files.some(({ ino }) => ino === mark.ino));
     this.#marks.delete(log);
@@ -97,7 +103,7 @@ export class LogOffsets {
   }
 }
 
-/** The last one moves on, until it is far enough from the one before. */
+/** Adds a mark. It replaces the last mark until it is at least `betweenMarks` past the mark before that. */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];
   const isKnown = marks.some(({ ino }) => ino === mark.ino);
@@ -107,7 +113,10 @@ function note(marks: Mark[], mark: Mark): void {
   marks.push(mark);
 }
 
-/** Oldest first. One that is renamed meanwhile may be there twice. */
+/**
+ * Opens the files, oldest first. Deduplicates by inode, because a concurrent rotation can show a file under
+ * two names.
+ */
 async function openAll(paths: readonly string[]): Promise<LogFile[]> {
   const files: LogFile[] = [];
   for (const path of paths) {

@@ -1,8 +1,8 @@
 /**
- * Reads the log of one start of a container, oldest file first, and goes on as it grows.
+ * Reads the log of one run of a container, oldest file first, and optionally follows it.
  *
- * Invariant: every entry is given once and in order, across rotations: a file is read to its end before
- * its successor is opened.
+ * Invariant: every entry is returned once and in order, even across rotations, because each file is read to
+ * its end before the next is opened.
  */
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -17,17 +17,17 @@ export interface LogQuery {
   sinceMs?: number;
   timestamps?: boolean;
   limitBytes?: number;
-  /** Only lines with this in them. */
+  /** If set, only lines that contain these bytes are returned. */
   grep?: Buffer;
-  /** Only what was written there. */
+  /** If set, only this stream (stdout or stderr) is returned. */
   stream?: LogEntry['stream'] | undefined;
 }
 
 export interface LogSource {
-  /** Oldest first; the last one is still written to. */
+  /** The log's files, oldest first. The last one is the active file. */
   files: string[];
   format: LogFormat;
-  /** False once nothing will be written any more. */
+  /** Reports whether the container may still write to the log. */
   isLive: () => boolean;
 }
 
@@ -38,7 +38,10 @@ export interface Reading {
 
 const chunkBytes = 64 * 1024;
 
-/** Ends when the log does, when it is not followed at its present end, or when `signal` aborts. */
+/**
+ * Yields the formatted log. Stops at the current end or, with `follow`, when the container exits. Also stops
+ * when `signal` aborts.
+ */
 export async function* readLog(
   source: LogSource,
   query: LogQuery,
@@ -47,7 +50,7 @@ export async function* readLog(
   yield* printLog(entriesOf(source, query, reading), query);
 }
 
-/** Those entries that are wanted, as text. */
+/** Filters log entries by the query and formats them as text. */
 export async function* printLog(log: AsyncIterable<LogEntry[]>, query: LogQuery): AsyncGenerator<Buffer> {
   const printer = new LogPrinter(query.timestamps ?? false);
   let left = query.limitBytes ?? Number.POSITIVE_INFINITY;
@@ -59,7 +62,7 @@ export async function* printLog(log: AsyncIterable<LogEntry[]>, query: LogQuery)
   }
 }
 
-/** What is written behind `start` in the newest file, until nothing will be any more or `signal` aborts. */
+/** Yields the entries written after `start`, until the container exits or `signal` aborts. */
 export async function* followLog(
   { files, format, isLive }: LogSource,
   start: OpenLog | undefined,
@@ -100,7 +103,7 @@ async function openOldest(files: readonly string[]): Promise<OpenLog | undefined
   return start;
 }
 
-/** The file in which the last lines begin, there. */
+/** Opens the file that contains the start of the last `count` lines, positioned at that start. */
 async function openTail({ files, format }: LogSource, count: number): Promise<OpenLog | undefined> {
   let oldest: OpenLog | undefined;
   for (let at = files.length - 1, left = count; at >= 0; at--) {
@@ -116,9 +119,9 @@ async function openTail({ files, format }: LogSource, count: number): Promise<Op
 }
 
 interface GrowingFile {
-  /** Of the newest file. */
+  /** The path of the active (newest) log file. */
   path: string;
-  /** Where to begin. Undefined: there is no file. */
+  /** The file and offset to start reading from. Undefined if there is no log file. */
   start: OpenLog | undefined;
   lines: LogLines;
   isLive: () => boolean;
@@ -133,12 +136,12 @@ async function* growingFile(
   let file = start;
   try {
     while (file && !signal?.aborted) {
-      // Asked before reading: what was written before the end is read after it.
+      // Check before reading, so that output written just before the container exits is still read.
       const wasLive = isLive();
       const isOld = (await successorOf(file, path)) !== undefined;
       yield* rest(file, lines);
       if (isOld) {
-        // Asked again: names have moved on if that took long.
+        // Look up the next file again, because the log may have been rotated during a long read.
         const next = await successorOf(file, path);
         await file.handle.close();
         file = next === undefined ? undefined : await openLog(next);
@@ -156,7 +159,7 @@ async function* growingFile(
 
 export interface OpenLog {
   handle: FileHandle;
-  /** Read so far. */
+  /** The number of bytes read so far. */
   atBytes: number;
 }
 
@@ -165,7 +168,9 @@ async function openLog(path: string): Promise<OpenLog | undefined> {
   return handle && { handle, atBytes: 0 };
 }
 
-/** The newest file, or what comes behind its present end; it stays the one that is read, whatever its name becomes. */
+/**
+ * Opens the active log file at its start or its current end. The handle stays valid if the file is rotated.
+ */
 export async function openNewestLog(
   { files }: LogSource,
   { fromStart }: { fromStart: boolean },
@@ -177,7 +182,7 @@ export async function openNewestLog(
 }
 
 async function* rest(file: OpenLog, lines: LogLines): AsyncGenerator<LogEntry[]> {
-  // Emptied in place (driver unconfined): what follows begins at the front.
+  // The unconfined driver's logs are truncated in place, so restart from the beginning if the file shrank.
   if ((await file.handle.stat()).size < file.atBytes) file.atBytes = 0;
   for (;;) {
     const { bytesRead, buffer } = await file.handle.read(
@@ -193,8 +198,8 @@ async function* rest(file: OpenLog, lines: LogLines): AsyncGenerator<LogEntry[]>
 }
 
 /**
- * The file that was begun after this one, which nothing is written to any more then. Told by what the names stand for
- * now: there may have been several rotations since it was opened. Undefined: it is the newest.
+ * Returns the path of the next newer log file, or undefined if this file is the newest. Compares inodes,
+ * because the log may have been rotated several times since the file was opened.
  */
 async function successorOf({ handle }: OpenLog, path: string): Promise<string | undefined> {
   const { ino, mtimeMs } = await handle.stat();
@@ -204,7 +209,7 @@ async function successorOf({ handle }: OpenLog, path: string): Promise<string | 
     if (found?.ino === ino) return newer.at(-1)?.name;
     if (found) newer.push({ name, timeMs: Math.trunc(found.mtimeMs) });
   }
-  // One that was cut meanwhile (log-cut.ts) is another file, with the same time.
+  // A file that log-cut.ts trimmed has a new inode but the same mtime.
   const copy = newer.findIndex(({ timeMs }) => timeMs === Math.trunc(mtimeMs));
   return copy < 0 ? newer.at(-1)?.name : newer[copy - 1]?.name;
 }

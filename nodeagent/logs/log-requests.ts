@@ -1,7 +1,7 @@
 /**
- * `GET /logs/{namespace}/{task}/{container}` on the agent's own port: what a container has written, or copies of it that any
- * node has made. `uid` must be that of a task with this namespace and name. With `notBefore` (RFC 3339), a task from before that
- * time is not found.
+ * Serves `GET /logs/{namespace}/{task}/{container}` on the agent's port, from local log files or from the log
+ * archive. `uid` must belong to a task with this namespace and name. With `notBefore` (RFC 3339), a task
+ * created earlier is reported as not found.
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -22,9 +22,9 @@ export interface LogRequestsOptions {
   runtime: Pick<Runtime, 'logRotation'>;
   records: () => TaskRecord[];
   logDirectory: string;
-  /** Of tasks that are gone. */
+  /** The retained logs of deleted tasks. */
   keptLogs?: Pick<KeptLogs, 'find'>;
-  /** Copies of logs, those of other nodes among them. */
+  /** The log archive, which also holds logs from other nodes. */
   archive?: Archive;
   clock?: Clock;
 }
@@ -65,7 +65,10 @@ export class LogRequests {
     const kept = uid ? await this.#options.keptLogs?.find(uid) : undefined;
     const record = [...this.#options.records(), ...(kept ? [kept] : [])].find(isMeant);
     if (!record)
-      throw new ApiError('NotFound', `task ${namespace}/${task} is not on this node: its logs are gone`);
+      throw new ApiError(
+        'NotFound',
+        `task ${namespace}/${task} is not on this node; its logs are no longer available`,
+      );
     const containerRecord = containerRecordOf(record, container);
     const clock = this.#options.clock ?? systemClock;
     const start = startAskedFor(record, containerRecord, flagOf(parameters, 'previous'));
@@ -77,10 +80,10 @@ export class LogRequests {
       : readStarts(log, query, { place: this.#options, signal, clock });
   }
 
-  /** Of a task of any node. */
+  /** Reads a log from the archive. The task may have run on any node. */
   async #copies(owner: LogOwner, parameters: URLSearchParams): Promise<AsyncIterable<Buffer | string>> {
     const { archive, clock = systemClock } = this.#options;
-    if (!archive) throw new ApiError('NotFound', 'this node has no --log-archive');
+    if (!archive) throw new ApiError('NotFound', 'this node has no log archive configured (--log-archive)');
     const query = logQuery(parameters, clock);
     const offsetBytes = offsetQuery(parameters, query)?.offsetBytes;
     const previous = flagOf(parameters, 'previous');
@@ -89,14 +92,20 @@ export class LogRequests {
   }
 }
 
-/** Whoever follows wants to know at once that he is connected. */
+/**
+ * Streams the response and flushes its headers immediately, so that a client following an idle log knows it
+ * is connected.
+ */
 function sendNow(reply: HttpReply, text: AsyncIterable<Buffer | string>): HttpReply {
   reply.send(Readable.from(text));
   reply.raw.flushHeaders();
   return reply;
 }
 
-/** Which start's log is wanted: the newest, or the one before it. Throws ApiError BadRequest when there is none. */
+/**
+ * Returns the number of the requested container run: the latest or the previous one. Throws ApiError
+ * BadRequest if there is none.
+ */
 function startAskedFor(
   { task }: TaskRecord,
   { name, starts, life }: ContainerRecord,
@@ -114,12 +123,15 @@ function startAskedFor(
   throw new ApiError('BadRequest', `container ${name} was not restarted: there is no previous log`);
 }
 
-/** Undefined: all of them. In Kubernetes' words. */
+/**
+ * Parses the `stream` parameter, which takes the Kubernetes values All, Stdout and Stderr. Returns undefined
+ * for All.
+ */
 function streamAskedFor(text: string | null): StartsQuery['stream'] {
   if (!text || text === 'All') return undefined;
   if (text === 'Stdout') return 'stdout';
   if (text === 'Stderr') return 'stderr';
-  throw new ApiError('BadRequest', `stream ${JSON.stringify(text)}: want All, Stdout or Stderr`);
+  throw new ApiError('BadRequest', `invalid stream ${JSON.stringify(text)}: must be All, Stdout or Stderr`);
 }
 
 function timeOf(parameters: URLSearchParams, name: string): number | undefined {
@@ -140,7 +152,7 @@ function logQuery(parameters: URLSearchParams, clock: Clock): Omit<StartsQuery, 
   const grep = parameters.get('grep') || null;
   const stream = streamAskedFor(parameters.get('stream'));
   if (stream && tailLines !== undefined)
-    throw new ApiError('BadRequest', 'tailLines are those of all streams: do not say which');
+    throw new ApiError('BadRequest', 'tailLines cannot be combined with stream=Stdout or stream=Stderr');
   return {
     follow: flagOf(parameters, 'follow'),
     restarts: flagOf(parameters, 'followRestarts'),
@@ -153,12 +165,12 @@ function logQuery(parameters: URLSearchParams, clock: Clock): Omit<StartsQuery, 
   };
 }
 
-/** Undefined: the log is wanted from its beginning, or by lines and times. */
+/** Parses an `offsetBytes` request. Returns undefined if that parameter is not set. */
 function offsetQuery(parameters: URLSearchParams, query: LogQuery): OffsetQuery | undefined {
   const offsetBytes = countOf(parameters, 'offsetBytes');
   if (offsetBytes === undefined) return undefined;
   const { follow, timestamps, tailLines, sinceMs, limitBytes, stream } = query;
   if (follow || timestamps || tailLines !== undefined || sinceMs !== undefined)
-    throw new ApiError('BadRequest', 'offsetBytes goes with limitBytes and stream, and with nothing else');
+    throw new ApiError('BadRequest', 'offsetBytes can only be combined with limitBytes and stream');
   return { offsetBytes, stream, ...(limitBytes === undefined ? {} : { limitBytes }) };
 }

@@ -1,7 +1,7 @@
 /**
- * Keeps each log below 10 MB × 5 files: renames `log` to `log.1`, `log.1` to `log.2` and so on, and lets
- * the supervisor open a new file. Nothing is lost: conmon writes to the renamed file until it is told. A process without
- * a supervisor keeps the file it has, which is copied and cut.
+ * Rotates logs at 10 MB and retains 5 files: renames `log` to `log.1`, `log.1` to `log.2` and so on, then has
+ * the container's supervisor reopen the log. No output is lost, because conmon writes to the renamed file
+ * until then. The log of a process without a supervisor is copied and truncated instead.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
 import { copyFile, rename, rm, stat } from 'node:fs/promises';
@@ -22,7 +22,10 @@ export interface LogRotationOptions {
 }
 
 const tenMegabytes = 10 * 1024 ** 2;
-/** Who writes more while its log is copied writes faster than the agent, which cannot wait for it. */
+/**
+ * The most new output to copy before truncating. A process that writes more during the copy is outpacing the
+ * agent.
+ */
 const longestTail = 16 * 1024 ** 2;
 
 export function logRotation(options: LogRotationOptions): Loop {
@@ -31,7 +34,7 @@ export function logRotation(options: LogRotationOptions): Loop {
   return new Loop({ name: 'log-rotation', step: () => rotateAll(options, left), intervalMs, logger });
 }
 
-/** `left`: of containers that do not run, and whose logs have been looked at since. */
+/** Rotates or trims all logs. `left` tracks the stopped containers whose logs have already been trimmed. */
 async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLife>): Promise<void> {
   const { records, logDirectory, logger, maxBytes = tenMegabytes } = options;
   for (const record of records()) {
@@ -39,13 +42,13 @@ async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLif
       if (life.state === 'starting' || left.has(life)) continue;
       const path = logPaths(logDirectory, record.uid, name).current(starts - 1);
       try {
-        // What came between two looks may be more than all files together are to hold.
+        // A container may write more between two checks than the limit for all its log files together.
         await keepEnd(`${path}.1`, maxBytes * maxLogFiles);
         if (life.state === 'running') await keepSmall(options, life.cid, path);
         else await keepEnd(path, maxBytes * maxLogFiles);
         if (life.state !== 'running') left.add(life);
       } catch (error) {
-        logger.warn({ path, err: error }, 'a log cannot be rotated');
+        logger.warn({ path, err: error }, 'failed to rotate container log');
       }
     }
   }
@@ -57,7 +60,7 @@ async function keepSmall(
   path: string,
 ): Promise<void> {
   const size = (await stat(path).catch(() => undefined))?.size;
-  // A rotation got no further than its renaming.
+  // A missing file means that an earlier rotation was interrupted after the rename, so finish it.
   if (size === undefined && runtime.logRotation === 'reopen') await runtime.reopenLog(cid);
   else if ((size ?? 0) > maxBytes) await rotateLog(runtime, cid, path);
 }
@@ -67,7 +70,8 @@ export async function rotateLog(runtime: Runtime, cid: string, path: string): Pr
     const copy = `${path}.part`;
     try {
       await copyFile(path, copy);
-      // Only now: on a full disk every attempt would cost an older log.
+      // Shift older logs only after the copy succeeds. Otherwise each attempt on a full disk would delete one
+      // of them.
       await ageLogs(path);
       await rename(copy, `${path}.1`);
     } finally {
@@ -88,8 +92,8 @@ async function ageLogs(path: string): Promise<void> {
 }
 
 /**
- * What is written while the file is copied is copied after it, until no more comes; then it is cut at once. What a process
- * writes between these two system calls, some microseconds, is lost, and what is beyond the longest tail.
+ * Appends any output written during the copy, then truncates the log immediately. Output written in the
+ * microseconds between the last read and the truncation is lost, as is output beyond `longestTail`.
  */
 function cutLog(path: string, to: string): void {
   const [log, copy] = [openSync(path, 'r+'), openSync(to, 'a')];

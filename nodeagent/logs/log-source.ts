@@ -1,4 +1,4 @@
-/** Which files hold the log of one start of a container, and whether it still grows. */
+/** Finds the log files of one run of a container, and whether that run is still writing to them. */
 
 import type { Runtime } from '../runtime/runtime.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
@@ -14,7 +14,7 @@ export interface LogPlace {
 export interface ContainerStart {
   record: TaskRecord;
   container: ContainerRecord;
-  /** From 0; the newest is `container.starts - 1`. */
+  /** The zero-based number of the container run. The latest is `container.starts - 1`. */
   start: number;
 }
 

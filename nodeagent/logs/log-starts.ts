@@ -1,6 +1,6 @@
 /**
- * The log of a container over its restarts: of one start, and where that is wished, of the next as soon as there is
- * one, until the container is over for good.
+ * Reads the log of one container run and optionally follows it across restarts, until the container
+ * terminates for good.
  */
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
@@ -8,9 +8,9 @@ import { type LogQuery, readLog } from './log-reader.ts';
 import { type LogPlace, logSource } from './log-source.ts';
 
 export interface StartsQuery extends LogQuery {
-  /** The first start to read. */
+  /** The number of the first container run to read. */
   start: number;
-  /** With `follow`: go on with the starts after it. */
+  /** With `follow`, whether to continue with the next run when the container restarts. */
   restarts: boolean;
 }
 
@@ -24,7 +24,7 @@ export async function* readStarts(
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
   for (;;) {
     let source = await logSource({ record, container, start }, place);
-    // A start is counted before its log is there.
+    // The start count is incremented before the log file is created, so wait for the file.
     while (query.follow && source.files.length === 0 && source.isLive() && !signal.aborted) {
       await sleep(clock, pollMs, signal);
       source = await logSource({ record, container, start }, place);
@@ -39,7 +39,7 @@ export async function* readStarts(
       await sleep(clock, pollMs, signal);
     }
     start++;
-    // They were meant for what was there when it was asked for.
+    // tailLines and sinceMs apply only to the first run; later runs are read in full.
     const { tailLines: _lines, sinceMs: _since, ...always } = rest;
     rest = always;
   }

@@ -1,19 +1,22 @@
 /**
- * Where the last lines of a log begin, looked for from its end: however long they are, no more than a block of them is
- * in memory.
+ * Finds where the last N lines of a log start by scanning backwards. Only one block is held in memory,
+ * however long the lines are.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { type LogFormat, parseEntry } from './log-lines.ts';
 
 const newline = 0x0a;
 const blockBytes = 64 * 1024;
-/** Of an entry, enough to tell whether it ends a line. */
+/** The number of leading bytes of an entry needed to read its full/partial tag. */
 const headBytes = 64;
 
 export interface TailStart {
-  /** Undefined when the file has fewer lines than were looked for. */
+  /**
+   * The offset where the requested lines start. Undefined if the file does not have more lines than
+   * requested.
+   */
   atBytes?: number;
-  /** Lines that end in the file, as far as it was read. */
+  /** The number of complete lines found in the scanned part of the file. */
   lines: number;
 }
 
@@ -24,7 +27,7 @@ export async function tailStart(
   let lines = 0;
   let entryEnd: number | undefined;
   for await (const { beginsAt, head } of entriesBackwards(handle)) {
-    // What stands at the end of the file without a newline is no whole entry yet.
+    // Skip the first item, which is the incomplete data after the file's last newline.
     if (entryEnd !== undefined && endsLine(head, format) && ++lines > count)
       return { atBytes: entryEnd, lines: count };
     entryEnd = beginsAt;
@@ -32,7 +35,7 @@ export async function tailStart(
   return { lines };
 }
 
-/** The last first; each with its first bytes. */
+/** Yields the offset and leading bytes of each entry, last entry first. */
 async function* entriesBackwards(
   handle: FileHandle,
 ): AsyncGenerator<{ beginsAt: number; head: Buffer<ArrayBuffer> }> {

@@ -1,6 +1,7 @@
 /**
- * What a container writes, as the files `stdout` and `stderr` in its sandbox, where tools for Mesos look for them. The log
- * stays what it is: these are copies, which begin anew with each agent and go with the task.
+ * Copies a container's output to the files `stdout` and `stderr` in its sandbox directory, where Mesos tools
+ * expect them. The log itself is unaffected. The copies are rewritten when the agent restarts and deleted
+ * with the task.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -30,7 +31,7 @@ export class OutputFiles {
   readonly #record: TaskRecord;
   readonly #options: OutputFilesOptions;
   readonly #ended = new AbortController();
-  /** By container id, until all is copied. */
+  /** The copy operations, by container ID. Each resolves when all output has been copied. */
   readonly #copies = new Map<string, Promise<void>>();
 
   constructor(record: TaskRecord, options: OutputFilesOptions) {
@@ -38,17 +39,20 @@ export class OutputFiles {
     this.#options = options;
   }
 
-  /** Copies what containers write that have begun to run. */
+  /** Starts copying the output of containers that have started since the last call. */
   follow(): void {
-    // Plain processes have their log itself there.
+    // Tasks that run as plain processes already have their log in the sandbox.
     if (!this.#options.node.cgroups) return;
-    // What runs before them has the same sandbox, and its own log.
+    // Skip init containers: they share the sandbox, and their output is only in their own logs.
     for (const container of this.#record.containers.filter(isMain)) {
       const cid = liveCid(container);
       const place = cid === undefined ? undefined : this.#sandboxOf(container);
       if (cid === undefined || place === undefined || this.#copies.has(cid)) continue;
       const copying = this.#copy(container, place).catch((error: unknown) => {
-        this.#options.logger.debug({ cid, err: error }, 'output not copied into the sandbox');
+        this.#options.logger.debug(
+          { cid, err: error },
+          'failed to copy container output to the sandbox directory',
+        );
       });
       this.#copies.set(cid, copying);
     }
@@ -92,7 +96,10 @@ async function write(entries: readonly LogEntry[], files: readonly FileHandle[])
   }
 }
 
-/** The directory is the task's, which may have put anything there: only a file is written to, and no link followed. */
+/**
+ * Opens and truncates an output file. The task controls the directory, so symlinks are not followed and only
+ * regular files are accepted.
+ */
 async function openOutput(directory: FileHandle, name: string): Promise<FileHandle> {
   const { O_WRONLY, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = constants;
   const flags = O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK;
@@ -102,5 +109,5 @@ async function openOutput(directory: FileHandle, name: string): Promise<FileHand
     return file;
   }
   await file.close();
-  throw new Error(`${name} is no file`);
+  throw new Error(`${name} in the sandbox directory is not a regular file`);
 }

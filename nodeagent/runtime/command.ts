@@ -1,34 +1,37 @@
-/** What runs in a container for somebody who is there: one more command, or the container itself, attached to. */
+/** Types for interactive sessions with a container: exec and attach. */
 import type { Readable, Writable } from 'node:stream';
 import type { TerminalSize } from '../../lib/terminal/terminal.ts';
 
 export interface ExecEnd {
   exitCode: number;
-  /** Why it could not be run at all. */
+  /** The reason that the command could not be started. */
   why?: string;
 }
 
-/** A shell's word for a command that could not be run. */
+/** The exit code that shells use for a command that could not be run. */
 export const couldNotRun = 127;
 
-/** A command as a stream sees it. */
+/** A running command, as seen by an exec or attach stream. */
 export interface Command {
   stdin: Writable | null;
   stdout: Readable;
   stderr: Readable;
-  /** Resolves when the command is over; its output may still wait to be read. */
+  /** Resolves when the command exits. Its output may not have been fully read yet. */
   exited: Promise<ExecEnd>;
   kill(): Promise<void>;
   resize(size: TerminalSize): Promise<void>;
 }
 
-/** One who is attached to a running container, which never waits for him and goes on when he leaves. */
+/**
+ * A client attached to a running container. The container never blocks on the client, and keeps running after
+ * it detaches.
+ */
 export interface Attachment {
-  /** Goes on to the container's standard input; null when he is not to write there. */
+  /** Writes to the container's standard input. Null if the client may not write to it. */
   stdin: Writable | null;
-  /** What the container writes from now on; absent: its log tells. */
+  /** The container's output from now on. If unset, the output must be read from the log. */
   output?: Pick<Command, 'stdout' | 'stderr'> & { ended: Promise<void> };
-  /** Tells the container's terminal its size. */
+  /** Resizes the container's terminal. */
   resize(size: TerminalSize): Promise<void>;
   leave(): Promise<void>;
 }

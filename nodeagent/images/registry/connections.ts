@@ -1,6 +1,7 @@
 /**
- * The ways to the hosts of a pull: registries, the token services and the storage they name. Each is spoken to as the
- * registries file says of it; of whom it says nothing, as to the registry that named him.
+ * HTTP(S) connections for image pulls: to registries, and to the token services and blob storage that they
+ * refer to. TLS settings come from the registries file. A host without an entry inherits the settings of the
+ * registry that referred to it.
  */
 import { readFile } from 'node:fs/promises';
 import {
@@ -20,30 +21,33 @@ import { type HostSettings, type Registries, settingsFor } from './registries.ts
 export interface Exchange {
   method?: 'GET' | 'HEAD' | 'POST';
   headers?: Record<string, string>;
-  /** A form. */
+  /** A URL-encoded form body. */
   body?: string;
   signal: AbortSignal;
-  /** URL of the registry that named the host. */
+  /** The URL of the registry that referred to this host. */
   namedBy?: string;
 }
 
-/** A side that says nothing for so long is gone. */
+/** A connection that is idle for this long during a request times out. */
 const silenceMs = 60_000;
-/** Connections are kept for the next request, and close by themselves. */
+/** Connections are kept alive for reuse, and close automatically when idle. */
 const idle = { keepAlive: true, timeout: 5000 };
 
 export class Connections {
   readonly #registries: Registries;
   readonly #agents = new Map<string, Promise<Agent>>();
   readonly #plainAgent = new HttpAgent(idle);
-  /** Hosts that were found to speak nothing better. */
+  /** Hosts that turned out to support only plain HTTP. */
   readonly #plain = new Set<string>();
 
   constructor(registries: Registries) {
     this.#registries = registries;
   }
 
-  /** Throws ApiError ServiceUnavailable when there is no answer. */
+  /**
+   * Sends a request and returns the response. Throws ApiError ServiceUnavailable if the host does not
+   * respond.
+   */
   async exchange(url: URL, exchange: Exchange): Promise<IncomingMessage> {
     const settings = this.#settingsOf(url, exchange.namedBy);
     const isPlain = this.#plain.has(url.host) || (url.protocol === 'http:' && !settings.hasTls);
@@ -64,7 +68,7 @@ export class Connections {
     }
   }
 
-  /** Whether HTTPS is insisted on. */
+  /** Reports whether HTTPS is required for this URL. */
   isStrict(url: URL, namedBy?: string): boolean {
     return this.#settingsOf(url, namedBy).verify;
   }
@@ -77,7 +81,8 @@ export class Connections {
     const { caFile, certFile, verify } = settings;
     return {
       ...settings,
-      // Nobody is between the node and itself: Docker and containerd ask its own registries for no certificate either.
+      // Like Docker and containerd, skip certificate verification by default for registries on loopback
+      // addresses.
       verify: verify ?? (caFile !== undefined || !isLoopback(host)),
       hasTls: caFile !== undefined || certFile !== undefined || verify === false,
     };
@@ -120,7 +125,9 @@ function answerTo(
     );
     request.once('error', reject);
     request.once('timeout', () =>
-      request.destroy(new ApiError('ServiceUnavailable', `said nothing for ${silenceMs / 1000} s`)),
+      request.destroy(
+        new ApiError('ServiceUnavailable', `timed out: no data received for ${silenceMs / 1000} s`),
+      ),
     );
     request.end(body);
   });
@@ -130,7 +137,10 @@ function over(protocol: 'http:' | 'https:', url: URL): URL {
   return new URL(url.href.replace(/^https?:/, protocol));
 }
 
-/** It answered something that is no TLS; or nobody is at the port of HTTPS, and no other was named. */
+/**
+ * Reports whether an error suggests an HTTP-only host: the response was not TLS, or the default HTTPS port
+ * refused the connection.
+ */
 function speaksPlainly(error: unknown, { port }: URL): boolean {
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   return /^(EPROTO|ERR_SSL_)/.test(code) || (port === '' && code === 'ECONNREFUSED');

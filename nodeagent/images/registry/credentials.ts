@@ -1,17 +1,20 @@
-/** Who a node is to a registry: one login, and the images it is for. Pure. */
+/** Registry credentials, and the matching of credentials to images. Pure functions. */
 import { createHash } from 'node:crypto';
 import { defaultRegistry, type ImageName } from '../../../api/kinds/tasks/image-reference.ts';
 import { matchesHost } from './host-pattern.ts';
 
-/** One login, in one of three forms. */
+/** A registry credential: a username and password, an identity token or a registry token. */
 export interface Credential {
-  /** `host[:port][/path]` it is for; the host may be a pattern (host-pattern.ts). */
+  /**
+   * The `host[:port][/path]` that the credential applies to. The host may contain wildcards
+   * (host-pattern.ts).
+   */
   scope: string;
   /** base64 of `user:password`. */
   auth?: string;
-  /** Given to the registry's token service instead of a password. */
+  /** A refresh token, sent to the registry's token service instead of a password. */
   identityToken?: string;
-  /** Shown to the registry itself. */
+  /** A bearer token, sent directly to the registry. */
   registryToken?: string;
 }
 
@@ -24,7 +27,10 @@ export interface LoginFields {
   registrytoken?: unknown;
 }
 
-/** Undefined when there is no login in it. Throws an Error that says what is wrong, without showing any of it. */
+/**
+ * Parses a credential entry. Returns undefined if it has no credentials. Throws if it is invalid; the error
+ * contains no secrets.
+ */
 export function credentialOf(server: string, fields: LoginFields): Credential | undefined {
   const { auth, username, password, identitytoken: identityToken, registrytoken: registryToken } = fields;
   const scope = scopeOf(server);
@@ -39,14 +45,20 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value !== '';
 }
 
-/** Tools write it with and without padding, broken into lines, and with zeros at its end. */
+/**
+ * Normalizes a base64 `auth` value, which tools write with or without padding, line breaks and trailing NUL
+ * bytes.
+ */
 function normalAuth(auth: string): string {
   const login = Buffer.from(auth, 'base64').toString('utf8').replace(/\0+$/, '');
-  if (!login.includes(':')) throw new Error('has an auth that is not base64 of user:password');
+  if (!login.includes(':')) throw new Error('has an invalid "auth" value: expected base64 of user:password');
   return Buffer.from(login).toString('base64');
 }
 
-/** Docker writes its own registry's address as a URL with a path that is none. */
+/**
+ * Converts a server address to a credential scope. Drops the `/v1` or `/v2` API prefix that Docker writes for
+ * Docker Hub.
+ */
 function scopeOf(server: string): string {
   const [host = '', ...path] = server.replace(/^https?:\/\//, '').split('/');
   if (/^v[12]$/.test(path[0] ?? '')) path.shift();
@@ -54,7 +66,7 @@ function scopeOf(server: string): string {
   return [isHub ? defaultRegistry : host, ...path].join('/').replace(/\/+$/, '');
 }
 
-/** The logins that are for this image, the most specific first. */
+/** Returns the credentials that apply to this image, most specific first. */
 export function credentialsFor(
   all: readonly Credential[],
   name: Pick<ImageName, 'registry' | 'repository'>,
@@ -64,13 +76,15 @@ export function credentialsFor(
     .sort((one, other) => other.scope.length - one.scope.length);
 }
 
-/** As kubelet matches them: of the path, the beginning counts. */
+/** Matches a scope as the kubelet does: the host by pattern, and the path as a prefix of the repository. */
 function isFor(scope: string, { registry, repository }: Pick<ImageName, 'registry' | 'repository'>): boolean {
   const [host = '', ...path] = scope.split('/');
   return matchesHost(host, registry) && repository.startsWith(path.join('/'));
 }
 
-/** What is kept of a login that was good: enough to know it again. */
+/**
+ * Returns a hash that identifies a credential for a registry, and can be stored without exposing the secret.
+ */
 export function fingerprint(
   { auth, identityToken, registryToken }: Credential,
   { registry }: Pick<ImageName, 'registry'>,

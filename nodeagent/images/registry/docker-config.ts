@@ -10,16 +10,22 @@ export const dockerConfigKeys: readonly string[] = ['.dockerconfigjson', '.docke
 
 export interface DockerConfig {
   logins: Credential[];
-  /** Programs that keep logins outside the file: for one host each, and for all others. */
+  /**
+   * Docker credential helpers: `byHost` for specific registries (credHelpers), and `other` for the rest
+   * (credsStore).
+   */
   helpers: { byHost: Readonly<Record<string, string>>; other?: string };
 }
 
-/** Throws an Error that says what is wrong, without showing any of it. */
+/** Parses a Docker config file. Throws if it is invalid; the error contains no secrets. */
 export function parseDockerConfig(text: string): DockerConfig {
-  const config = asRecord(parsed(text), 'is no Docker configuration');
-  // The old form (.dockercfg) is the table itself.
+  const config = asRecord(parsed(text), 'is not a valid Docker config file');
+  // The legacy .dockercfg format has the `auths` map at the top level.
   const isOld = !['auths', 'credsStore', 'credHelpers'].some((field) => field in config);
-  const auths = asRecord(isOld ? config : (config['auths'] ?? {}), 'has no auths');
+  const auths = asRecord(
+    isOld ? config : (config['auths'] ?? {}),
+    'has an "auths" field that is not a JSON object',
+  );
   const logins = Object.entries(auths).flatMap(([server, entry]) => {
     if (typeof entry !== 'object' || entry === null) return [];
     try {
@@ -28,7 +34,7 @@ export function parseDockerConfig(text: string): DockerConfig {
       throw new Error(`auths[${server}] ${messageOf(error)}`);
     }
   });
-  const byHost = asRecord(config['credHelpers'] ?? {}, 'has no table of credHelpers');
+  const byHost = asRecord(config['credHelpers'] ?? {}, 'has a "credHelpers" field that is not a JSON object');
   const { credsStore } = config;
   return {
     logins,
@@ -39,13 +45,16 @@ export function parseDockerConfig(text: string): DockerConfig {
   };
 }
 
-/** The logins that a pull secret holds: nobody's programs are run for it. Throws an Error as above. */
+/**
+ * Returns the credentials in an image pull secret. Credential helpers that it names are never run. Throws if
+ * the secret is invalid.
+ */
 export function loginsInSecret(text: string): Credential[] {
   const { logins, helpers } = parseDockerConfig(text);
   const elsewhere = [...new Set([...Object.values(helpers.byHost), helpers.other ?? []].flat())];
   if (logins.length > 0 || elsewhere.length === 0) return logins;
   throw new Error(
-    `has no login: they are in the credential store ${JSON.stringify(elsewhere[0])} of the machine it was made on; kubectl create secret docker-registry makes one that has`,
+    `contains no credentials, only a reference to the credential store ${JSON.stringify(elsewhere[0])} on the machine where it was created; recreate it with kubectl create secret docker-registry`,
   );
 }
 
@@ -53,7 +62,7 @@ function parsed(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw new Error('is no JSON');
+    throw new Error('is not valid JSON');
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * One blob into a file, however often the line breaks: each new try goes on where the last one ended, also one of a
- * later pull. It is given up only when several tries in a row bring nothing: a large blob may take any time.
+ * Downloads a blob to a file, resuming after connection failures, even across pulls. There is no overall
+ * timeout: the download fails only after several consecutive attempts make no progress.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -11,19 +11,24 @@ import { hasCode } from '../../volumes/system-errors.ts';
 import type { Descriptor } from '../image-manifest.ts';
 
 export interface Download {
-  /** File to write; what it holds is a part of the blob. */
+  /** The file to write. Existing content is treated as the start of the blob. */
   path: string;
   signal: AbortSignal;
-  /** So many of its bytes are there. */
+  /** Called with the total number of bytes downloaded so far. */
   onBytes?: (bytes: number) => void;
-  /** Without any progress; default 3. */
+  /** The number of consecutive attempts without progress after which the download fails. Defaults to 3. */
   tries?: number;
 }
 
-/** Asks for the blob from a byte on; who cannot do that begins at the first, with status 200. */
+/**
+ * Requests the blob from a byte offset. A server without range support returns the whole blob with status
+ * 200.
+ */
 export type OpenBlob = (offset: number) => Promise<IncomingMessage>;
 
-/** Whole and verified when this resolves. Throws ApiError BadRequest when it is not what its digest says: then nothing is left. */
+/**
+ * Downloads a blob and verifies its digest. On a mismatch, deletes the file and throws ApiError BadRequest.
+ */
 export async function downloadBlob(
   openBlob: OpenBlob,
   blob: Pick<Descriptor, 'digest' | 'size'>,
@@ -35,7 +40,7 @@ export async function downloadBlob(
   const file = await open(download.path, bytes > 0 ? 'a' : 'w', 0o600);
   try {
     await takeAll(openBlob, { blob, file, hash, bytes }, download);
-    if (`sha256:${hash.digest('hex')}` !== blob.digest) throw wrongBlob(blob, 'came with other content');
+    if (`sha256:${hash.digest('hex')}` !== blob.digest) throw wrongBlob(blob, 'does not match its digest');
   } catch (error) {
     if (hasReason(error, 'BadRequest')) await rm(download.path, { force: true });
     throw error;
@@ -44,7 +49,7 @@ export async function downloadBlob(
   }
 }
 
-/** What is there of a blob by now. */
+/** The state of a partially downloaded blob. */
 interface Part {
   blob: Pick<Descriptor, 'digest' | 'size'>;
   file: FileHandle;
@@ -63,7 +68,8 @@ async function takeAll(
     const before = part.bytes;
     try {
       await take(await openBlob(before), part, onBytes);
-      // The answer ended properly, too soon: what the registry says next is only that there is no more.
+      // If the response ended cleanly but early, report that, because errors from the retries are less
+      // informative.
       problem = wrongBlob(part.blob, `ended after ${part.bytes} of ${size} bytes`);
     } catch (error) {
       signal.throwIfAborted();
@@ -81,7 +87,7 @@ async function take(answer: IncomingMessage, part: Part, onBytes: Download['onBy
     const more = chunk.subarray(Math.min(skip, chunk.length));
     skip -= chunk.length - more.length;
     if (part.bytes + more.length > part.blob.size)
-      throw wrongBlob(part.blob, `is longer than the ${part.blob.size} bytes its manifest says`);
+      throw wrongBlob(part.blob, `is longer than the ${part.blob.size} bytes declared in the manifest`);
     await part.file.appendFile(more);
     part.hash.update(more);
     part.bytes += more.length;
@@ -89,7 +95,9 @@ async function take(answer: IncomingMessage, part: Part, onBytes: Download['onBy
   }
 }
 
-/** What another try may mend: the line, or a server that is in trouble; not the disk. */
+/**
+ * Reports whether an error is transient: a network failure or an unavailable server, but not a disk error.
+ */
 function isPassing(error: unknown): boolean {
   const ofTheLine = ['ECONNRESET', 'ETIMEDOUT', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'];
   return hasReason(error, 'ServiceUnavailable') || hasCode(error, ...ofTheLine);
@@ -103,5 +111,5 @@ async function hashPart(path: string, hash: Hash, size: number): Promise<number>
 }
 
 function wrongBlob({ digest }: Pick<Descriptor, 'digest'>, problem: string): ApiError {
-  return new ApiError('BadRequest', `corrupt: ${digest.slice(0, 19)} ${problem}`);
+  return new ApiError('BadRequest', `corrupt blob: ${digest.slice(0, 19)} ${problem}`);
 }

@@ -1,9 +1,15 @@
-/** Patterns of host names, as pull secrets may have them: `*.example.com`, `registry?.example.com:5000`. Pure. */
+/**
+ * Matches the host wildcards that image pull secrets allow: `*.example.com`, `registry?.example.com:5000`.
+ * Pure functions.
+ */
 
-/** Names of hosts are not longer, nor are patterns of any use. */
+/** The maximum length of a host name, and therefore of a useful pattern. */
 const maxLength = 256;
 
-/** A wildcard stands for any part of one label: never for a dot, nor for a port. Linear, whatever the pattern. */
+/**
+ * Reports whether a host matches a pattern. A wildcard matches within one DNS label, never a dot or the colon
+ * before a port. No pattern causes exponential backtracking.
+ */
 export function matchesHost(pattern: string, host: string): boolean {
   if (pattern.length > maxLength || host.length > maxLength) return false;
   const [wanted, given] = [pattern, host].map((text) => text.toLowerCase().split(/([.:])/)) as [
@@ -13,7 +19,10 @@ export function matchesHost(pattern: string, host: string): boolean {
   return wanted.length === given.length && wanted.every((label, index) => matches(label, given[index] ?? ''));
 }
 
-/** Goes back to the last star alone: what an earlier one took more would be of no help. */
+/**
+ * Glob-matches one label. On a mismatch it backtracks only to the last `*`, since revisiting earlier ones
+ * cannot help.
+ */
 function matches(pattern: string, text: string): boolean {
   let [at, star, resume] = [0, -1, 0];
   for (let position = 0; position < text.length; ) {

@@ -1,10 +1,10 @@
 /**
- * Layers from other nodes instead of the registry: the API server says who has the image, their agents give its
- * blobs by digest. A peer that is gone, busy, slow or wrong costs a moment; then the next is asked, and then the
- * registry.
+ * Downloads image blobs from other nodes instead of the registry. The API server lists the nodes that have
+ * the image, and their agents serve blobs by digest. If a peer fails or is slow, the next peer is tried, and
+ * finally the registry.
  *
- * Invariant: what a peer sends counts only if it hashes to its digest. The registry has said before, for this very
- * pull, what the digest is and that the image may be had.
+ * Invariant: data from a peer is accepted only if it matches its digest. The registry has already supplied
+ * that digest and authorized this pull.
  */
 import { rm } from 'node:fs/promises';
 import { Node } from '../../../api/kinds/resources.ts';
@@ -19,17 +19,17 @@ import { type Download, downloadBlob } from './download.ts';
 
 export interface ImagePeersOptions {
   client: Pick<Client, 'raw'>;
-  /** The node's own way to the cluster; agents take its certificate for blobs. */
+  /** The node's client configuration. Other agents accept its client certificate for blob requests. */
   config: ClusterConfig;
   node: string;
   logger: Logger;
   clock?: Clock;
 }
 
-/** Until a peer answers, and between two pieces of what it sends. */
+/** The timeout for a peer's response headers, and for each later chunk of data. */
 const patienceMs = 5000;
 
-/** Fetches a blob into a file that must not exist yet. False: no peer gave it. */
+/** Downloads a blob from peers into a file that must not exist yet. Returns false if no peer provided it. */
 export type PeerFetch = (blob: Descriptor, download: Download) => Promise<boolean>;
 
 export class ImagePeers {
@@ -39,7 +39,10 @@ export class ImagePeers {
     this.#options = options;
   }
 
-  /** Never throws: whoever cannot be asked has nothing. */
+  /**
+   * Returns a function that downloads blobs from the nodes that have this image. Never throws: a failed
+   * lookup means no peers.
+   */
   async having(digest: string, signal: AbortSignal): Promise<PeerFetch> {
     const { client, node, logger } = this.#options;
     const path = withQuery(objectPath(Node, { name: node }, 'imagepeers'), { digest });
@@ -47,7 +50,7 @@ export class ImagePeers {
       const { items } = (await client.raw(path, { signal })) as { items: AgentPlace[] };
       return (blob, download) => this.#fetch(items, blob, download);
     } catch (error) {
-      logger.debug({ digest, err: error }, 'nobody says which nodes have the image');
+      logger.debug({ digest, err: error }, 'failed to look up the nodes that have the image');
       return async () => false;
     }
   }
@@ -60,7 +63,7 @@ export class ImagePeers {
       } catch (error) {
         download.signal.throwIfAborted();
         const about = { peer: peer.metadata.name, digest: blob.digest, err: error };
-        this.#options.logger.info(about, 'a node did not give a blob');
+        this.#options.logger.info(about, 'failed to download image blob from peer node');
         await rm(download.path, { force: true });
       }
     }
@@ -70,11 +73,13 @@ export class ImagePeers {
   async #fetchFrom(peer: AgentPlace, blob: Descriptor, download: Download): Promise<void> {
     const { config, clock = systemClock } = this.#options;
     const late = new AbortController();
-    const timer = clock.after(patienceMs, () => late.abort(new Error('it does not answer')));
+    const timer = clock.after(patienceMs, () =>
+      late.abort(new Error('timed out waiting for the peer node to respond')),
+    );
     const signal = AbortSignal.any([download.signal, late.signal]);
     const request = { method: 'GET', path: `/blobs/${blob.digest}`, signal } as const;
     const answer = await requestNode(config, peer, request).finally(() => timer.cancel());
-    answer.setTimeout(patienceMs, () => answer.destroy(new Error('it went silent')));
+    answer.setTimeout(patienceMs, () => answer.destroy(new Error('the peer node stopped sending data')));
     await downloadBlob(async () => answer, blob, { ...download, tries: 1 });
   }
 }

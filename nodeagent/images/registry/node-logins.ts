@@ -1,6 +1,6 @@
 /**
- * The node's own logins: the Docker configuration that --registry-auth names, read at every pull, and what the programs it
- * names say (docker-credential-<name>, as `docker login` uses them).
+ * Reads the node's own registry credentials on every pull: from the Docker config file given by
+ * --registry-auth, and from the credential helpers (docker-credential-<name>) that the file configures.
  */
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -12,10 +12,13 @@ import { type Credential, credentialOf } from './credentials.ts';
 import { type DockerConfig, parseDockerConfig } from './docker-config.ts';
 
 const helperTimeoutMs = 30_000;
-/** What a helper gives as the user's name when the password is an identity token. */
+/** The username that a credential helper returns when the secret is an identity token. */
 const tokenUser = '<token>';
 
-/** Throws ApiError ServiceUnavailable when the file is there and wrong, or a program fails. */
+/**
+ * Returns the node's credentials. Throws ApiError ServiceUnavailable if the file is invalid or a credential
+ * helper fails.
+ */
 export async function nodeLogins(
   file: string | undefined,
   { registry }: Pick<ImageName, 'registry'>,
@@ -27,7 +30,10 @@ export async function nodeLogins(
     return kept ? [kept, ...logins] : logins;
   } catch (error) {
     const problem = messageOf(error);
-    throw new ApiError('ServiceUnavailable', `the node's own registry logins: ${problem}`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `failed to read the node's registry credentials (--registry-auth): ${problem}`,
+    );
   }
 }
 
@@ -35,18 +41,19 @@ async function loginKept(
   { byHost, other }: DockerConfig['helpers'],
   registry: string,
 ): Promise<Credential | undefined> {
-  // Docker knows its own registry by an address of its first years.
+  // Docker stores Docker Hub credentials under the legacy v1 index URL.
   const server = registry === defaultRegistry ? `https://index.${defaultRegistry}/v1/` : registry;
   const name = byHost[registry] ?? byHost[server] ?? other;
   if (name === undefined) return undefined;
-  if (!/^[\w.-]+$/.test(name)) throw new Error(`${JSON.stringify(name)} is no name of a credential helper`);
+  if (!/^[\w.-]+$/.test(name))
+    throw new Error(`${JSON.stringify(name)} is not a valid credential helper name`);
   const { exitCode, stdout, stderr } = await tryCommand(`docker-credential-${name}`, ['get'], {
     input: server,
     timeoutMs: helperTimeoutMs,
     env: { ...toolEnvironment, HOME: homedir() },
   });
   if (exitCode === 0) return credentialIn(stdout, server);
-  // It has none for this registry: others may be asked by nobody in particular.
+  // The helper has no credentials for this registry, but an anonymous pull may still work.
   if (/credentials not found/i.test(stdout)) return undefined;
   throw new Error(`docker-credential-${name}: ${stdout.trim() || stderr.trim() || `exit ${exitCode}`}`);
 }

@@ -1,4 +1,7 @@
-/** What a registry or its token service refuses, in its own words. */
+/**
+ * Converts an error response from a registry or token service to an ApiError that includes the server's
+ * message.
+ */
 import type { IncomingMessage } from 'node:http';
 import { ApiError, type Reason } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';

@@ -1,11 +1,11 @@
 /**
- * The operators' word on registries, one YAML file per node in the form that k3s made known (registries.yaml):
+ * Parses the node's registry configuration file, which has the format of k3s's registries.yaml:
  *
  *   mirrors:  {docker.io: {endpoint: ["https://127.0.0.1:5000"], rewrite: {"^library/(.*)": "hub/$1"}}}
  *   configs:  {"127.0.0.1:5000": {auth: {username: …, password: …}, tls: {ca_file: …, cert_file: …, key_file: …}}}
  *
- * Mirrors are asked first, in their order, then the registry itself, whose names are never rewritten. "*" is for all
- * registries that have no entry of their own.
+ * Mirrors are tried in order, then the registry itself. Rewrites apply only to mirrors. "*" matches every
+ * registry without an entry of its own.
  */
 import { readFile } from 'node:fs/promises';
 import { defaultRegistry, type ImageName, isRegistryHost } from '../../../api/kinds/tasks/image-reference.ts';
@@ -14,25 +14,25 @@ import { didYouMean } from '../../../api/meta/field-path.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { type Credential, credentialOf } from './credentials.ts';
 
-/** How a host is spoken to. */
+/** The TLS settings for a registry host. */
 export interface HostSettings {
-  /** Certificates trusted for it alone, beside the machine's. */
+  /** A CA bundle that is trusted for this host only, in addition to the system CAs. */
   caFile?: string;
-  /** What the node shows of itself. */
+  /** The client certificate that the node presents to this host. */
   certFile?: string;
   keyFile?: string;
-  /** False: neither HTTPS nor certificates are insisted on. Absent: they are, but for this machine's own registries. */
+  /** Whether HTTPS with a valid certificate is required. Defaults to true, except for loopback hosts. */
   verify?: boolean;
 }
 
-/** One place to ask for an image. */
+/** A registry or mirror that an image can be pulled from. */
 export interface Endpoint {
-  /** With the path in front of its repositories: `https://127.0.0.1:5000/v2`. */
+  /** The base URL, including the API prefix: `https://127.0.0.1:5000/v2`. */
   url: string;
   repository: string;
-  /** The registry it stands for; absent: it is that registry. */
+  /** The upstream registry, if this endpoint is a mirror. */
   mirrorOf?: string;
-  /** The node's own login there. */
+  /** The node's credentials for this endpoint. */
   login?: Credential;
 }
 
@@ -44,28 +44,31 @@ interface Mirror {
 export interface Registries {
   mirrors: ReadonlyMap<string, Mirror>;
   hosts: ReadonlyMap<string, HostSettings & { login?: Credential }>;
-  /** What the file says and nobody knows. */
+  /** Warnings about unknown fields in the file. */
   warnings: readonly string[];
 }
 
 export const noRegistries: Registries = { mirrors: new Map(), hosts: new Map(), warnings: [] };
 
-/** Its name is older than its protocol. */
+/** Docker Hub's API host. Despite the "1" in its name, it serves the v2 protocol. */
 const defaultHost = `registry-1.${defaultRegistry}`;
 
-/** Throws ApiError BadRequest when the file is there and wrong. */
+/** Reads the registries file, if one is configured. Throws ApiError BadRequest if it is invalid. */
 export async function readRegistries(file: string | undefined): Promise<Registries> {
   if (file === undefined) return noRegistries;
   const { default: yaml } = await import('yaml');
   try {
-    // All scalars as they are written: a password of digits is a text.
+    // Parse all scalars as strings, so that an all-digit password is not converted to a number.
     return registriesOf(yaml.parse(await readFile(file, 'utf8'), { schema: 'failsafe' }));
   } catch (error) {
     throw new ApiError('BadRequest', `${file}: ${messageOf(error)}`);
   }
 }
 
-/** `content`: what the YAML says. Throws ApiError BadRequest naming the place. */
+/**
+ * Validates the parsed YAML of a registries file. Throws ApiError BadRequest with the path of the invalid
+ * field.
+ */
 export function registriesOf(content: unknown): Registries {
   const warnings: string[] = [];
   const fields = (value: unknown, where: string, known: readonly string[]): Record<string, unknown> => {
@@ -98,7 +101,7 @@ export function registriesOf(content: unknown): Registries {
   };
 }
 
-/** Where to ask for an image, in this order. */
+/** Returns the endpoints to try for an image, in order: its mirrors, then its registry. */
 export function endpointsOf(
   { mirrors, hosts }: Registries,
   { registry, repository }: Pick<ImageName, 'registry' | 'repository'>,
@@ -119,17 +122,17 @@ export function endpointsOf(
   ];
 }
 
-/** Undefined when the file says nothing of the host. */
+/** Returns a host's TLS settings, or undefined if the registries file has no entry for it. */
 export function settingsFor({ hosts }: Registries, host: string): HostSettings | undefined {
   return hosts.get(hostKey(host)) ?? hosts.get('*');
 }
 
-/** Under which a host is known here, however an address or a URL spells it. */
+/** Normalizes an address or URL to the key under which its host is looked up. */
 function hostKey(text: string): string {
   return text === '*' ? text : registryAt(text);
 }
 
-/** The registry that an address or a URL leads to, as images name it. */
+/** Returns the registry name for an address or URL, in the form used in image references. */
 export function registryAt(text: string): string {
   const { host } = new URL(withScheme(text));
   return host === `index.${defaultRegistry}` || host === defaultHost ? defaultRegistry : host;
@@ -146,7 +149,7 @@ function endpointList(value: unknown, where: string): string[] {
   throw wrong(`${where}.endpoint`, 'a list of addresses such as https://127.0.0.1:5000');
 }
 
-/** The path is `/v2` unless another is given. */
+/** Converts an address to an endpoint URL. The path defaults to `/v2`. */
 function endpointUrl(address: string): string {
   const { protocol, host, pathname } = new URL(withScheme(address));
   const path = pathname.replace(/\/+$/, '');
@@ -159,16 +162,16 @@ function isAddress(text: string): boolean {
   return isRegistryHost(host) && URL.canParse(withScheme(text)) && !/[?#\s]/.test(text);
 }
 
-/** Go's `${1}` is JavaScript's `$1`. */
+/** Compiles rewrite rules, converting Go's `${1}` group references to JavaScript's `$1`. */
 function rewriteList(value: unknown, where: string): [RegExp, string][] {
   return Object.entries(asRecord(value, `${where}.rewrite`)).map(([pattern, replacement]) => {
     try {
       if (typeof replacement === 'string')
         return [new RegExp(pattern), replacement.replace(/\$\{(\d+)\}/g, '$$$1')];
     } catch {
-      // Said below.
+      // An invalid regular expression is reported by the error below.
     }
-    throw wrong(`${where}.rewrite[${pattern}]`, 'a regular expression and what takes its place');
+    throw wrong(`${where}.rewrite[${pattern}]`, 'a valid regular expression with a replacement string');
   });
 }
 
@@ -182,7 +185,7 @@ function settingsIn(tls: Record<string, unknown>, where: string): HostSettings {
   };
   const [caFile, certFile, keyFile] = [path('ca_file'), path('cert_file'), path('key_file')];
   if ((certFile === undefined) !== (keyFile === undefined))
-    throw wrong(where, 'with both cert_file and key_file, or neither');
+    throw wrong(where, 'configured with both cert_file and key_file, or neither');
   const insecure = truth(tls['insecure_skip_verify'], `${where}.insecure_skip_verify`);
   return {
     ...(caFile === undefined ? {} : { caFile }),
@@ -202,7 +205,8 @@ function loginOf(auth: Record<string, unknown>, host: string, where: string): Cr
 function entriesOf(document: Record<string, unknown>, field: string): [string, unknown][] {
   const entries = Object.entries(asRecord(document[field], field));
   for (const [name] of entries)
-    if (name !== '*' && !isAddress(name)) throw wrong(`${field}[${name}]`, 'under the name of a registry');
+    if (name !== '*' && !isAddress(name))
+      throw wrong(`${field}[${name}]`, 'keyed by a registry host name or "*"');
   return entries;
 }
 
@@ -214,7 +218,7 @@ function truth(value: unknown, where: string): boolean | undefined {
   throw wrong(where, 'true or false');
 }
 
-/** Undefined where nothing follows a colon. */
+/** Returns undefined for an empty or null YAML value, and otherwise the value. */
 function said(value: unknown): unknown {
   return value === null || value === '' || value === '~' || value === 'null' ? undefined : value;
 }
@@ -227,8 +231,8 @@ function asRecord(value: unknown, where: string): Record<string, unknown> {
 
 function unknownField(where: string, field: string, known: readonly string[]): string {
   const guess = didYouMean(field, known);
-  const hint = guess ? `did you mean ${guess}?` : `it has ${known.join(', ')}`;
-  return `${where === '' ? '' : `${where}.`}${field} is not known and was left out: ${hint}`;
+  const hint = guess ? `did you mean ${guess}?` : `valid fields are ${known.join(', ')}`;
+  return `${where === '' ? '' : `${where}.`}${field} is an unknown field and was ignored: ${hint}`;
 }
 
 function wrong(where: string, wanted: string): ApiError {

@@ -1,9 +1,9 @@
 /**
- * Speaks the registries' own protocol (OCI distribution v2): manifests and blobs by digest, with Basic and
- * Bearer authentication. One client serves one pull: tokens live minutes.
+ * A client for the OCI distribution API (v2) that fetches manifests and blobs with Basic or Bearer
+ * authentication. Each pull uses a new client, because tokens expire within minutes.
  *
- * Invariant: nothing that does not hash to its digest is ever given out. A login is sent to the registry it is
- * for, and to the token service that registry names; never along a redirect to another host.
+ * Invariant: content that does not match its digest is never used. Credentials are sent only to their
+ * registry and its token service, never to another host after a redirect.
  */
 import type { IncomingMessage } from 'node:http';
 import { isDigest } from '../../../api/kinds/tasks/image-digest.ts';
@@ -16,10 +16,10 @@ import { refusal } from './refusal.ts';
 import type { Endpoint } from './registries.ts';
 import { answerChallenge } from './registry-login.ts';
 
-/** One repository at one place, as one user. */
+/** A repository on a registry or mirror, with the credentials to access it. */
 export interface Repository {
   endpoint: Endpoint;
-  /** Absent: nobody in particular. */
+  /** If unset, requests are anonymous. */
   login?: Credential;
 }
 
@@ -29,7 +29,10 @@ export interface FoundManifest {
 }
 
 const maxRedirects = 10;
-/** As Go's client, and so containerd, sends them: some registries know only what is asked for by name. */
+/**
+ * The Accept header lists every manifest type, as containerd's does, because some registries serve only
+ * explicitly listed types.
+ */
 const accept = [...manifestTypes, '*/*'].join(', ');
 
 export class RegistryClient {
@@ -42,8 +45,8 @@ export class RegistryClient {
   }
 
   /**
-   * What a tag or digest stands for, without fetching it: that counts towards no limit. Undefined when the registry does
-   * not say, for whatever reason: `manifest` tells.
+   * Resolves a tag or digest with a HEAD request, which does not count towards pull rate limits. Returns
+   * undefined on any failure; the caller then calls `manifest`, which reports the error.
    */
   async digest(from: Repository, reference: string, signal: AbortSignal): Promise<string | undefined> {
     const how = { method: 'HEAD', headers: { accept }, signal } as const;
@@ -58,19 +61,25 @@ export class RegistryClient {
     }
   }
 
-  /** `reference`: a tag or a digest. Throws ApiError: NotFound, Unauthorized, Forbidden, TooManyRequests, ServiceUnavailable. */
+  /**
+   * Downloads a manifest by tag or digest. Throws ApiError NotFound, Unauthorized, Forbidden, TooManyRequests
+   * or ServiceUnavailable.
+   */
   async manifest(from: Repository, reference: string, signal: AbortSignal): Promise<FoundManifest> {
     const answer = await this.#ask(from, `manifests/${reference}`, { headers: { accept }, signal });
     const bytes = await readBody(answer, maxManifestBytes);
     if ((digestAs(reference, bytes) ?? reference) !== reference)
       throw new ApiError(
         'BadRequest',
-        `corrupt: ${hostOf(from)} answered with ${sha256(bytes)} for ${reference}`,
+        `corrupt manifest: ${hostOf(from)} returned content with digest ${sha256(bytes)} for ${reference}`,
       );
     return { digest: sha256(bytes), bytes };
   }
 
-  /** From the byte `offset` on, if the registry can do that: status 206 says so. Throws ApiError as above. */
+  /**
+   * Requests a blob from byte `offset`. Status 206 means that the registry honored the range. Throws the same
+   * errors as `manifest`.
+   */
   blob(from: Repository, digest: string, offset: number, signal: AbortSignal): Promise<IncomingMessage> {
     const headers: Record<string, string> = { 'accept-encoding': 'identity' };
     if (offset > 0) headers['range'] = `bytes=${offset}-`;
@@ -80,7 +89,7 @@ export class RegistryClient {
   async #ask(from: Repository, path: string, exchange: Exchange): Promise<IncomingMessage> {
     const { endpoint } = from;
     let url = new URL(`${endpoint.url}/${endpoint.repository}/${path}`);
-    // For caches that stand for many registries.
+    // The `ns` parameter identifies the upstream registry to a mirror that serves several.
     if (endpoint.mirrorOf !== undefined) url.searchParams.set('ns', endpoint.mirrorOf);
     for (let hops = 0; hops <= maxRedirects; hops++) {
       const answer = await this.#authorized(url, from, exchange);
@@ -88,15 +97,21 @@ export class RegistryClient {
       if (!isRedirect(answer)) throw await refusal(answer, hostOf(from));
       answer.resume();
       url = new URL(answer.headers.location ?? '', url);
-      // What has a digest may come by any way.
+      // Content requested by digest is verified, so it may be redirected to plain HTTP.
       const isPinned = path.includes(':');
       if (url.protocol !== 'https:' && !isPinned && this.#connections.isStrict(url, endpoint.url))
-        throw new ApiError('ServiceUnavailable', `${hostOf(from)} redirects to ${url.protocol}, not https`);
+        throw new ApiError(
+          'ServiceUnavailable',
+          `${hostOf(from)} redirected to an insecure ${url.protocol} URL; https is required`,
+        );
     }
-    throw new ApiError('ServiceUnavailable', `${hostOf(from)} redirects for ever`);
+    throw new ApiError('ServiceUnavailable', `${hostOf(from)} redirected more than ${maxRedirects} times`);
   }
 
-  /** Each host that is asked may have a challenge of its own; only the registry's is answered with the login. */
+  /**
+   * Sends a request and retries it after an authentication challenge. Any host may send a challenge, but only
+   * the registry's is answered with credentials.
+   */
   async #authorized(url: URL, { endpoint, login }: Repository, exchange: Exchange): Promise<IncomingMessage> {
     const isRegistry = url.host === new URL(endpoint.url).host;
     const own = isRegistry && login ? { login } : {};
@@ -120,7 +135,8 @@ export class RegistryClient {
       answer.resume();
       throw error;
     });
-    // Compared with what was shown: another request may have been answered meanwhile.
+    // Compare with the header that this request sent, because a concurrent request may have updated the
+    // cache.
     if (header === undefined || header === known) return answer;
     answer.resume();
     this.#headers.set(key, header);

@@ -1,8 +1,9 @@
 /**
- * Answers to a registry's `WWW-Authenticate`: Basic, or a token of the service it names (Docker's token
- * authentication, RFC 6750).
+ * Responds to a registry's `WWW-Authenticate` challenge, with Basic credentials or a token from the
+ * registry's token service (Docker token authentication, RFC 6750).
  *
- * Invariant: a login goes to a token service only over HTTPS, unless the operator said that it may go without.
+ * Invariant: credentials are sent to a token service only over HTTPS, unless the host is configured as
+ * insecure.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
@@ -11,10 +12,10 @@ import type { Credential } from './credentials.ts';
 import { refusal } from './refusal.ts';
 
 export interface LoginWish {
-  /** URL of the registry that asks. */
+  /** The URL of the registry that sent the challenge. */
   registry: string;
   repository: string;
-  /** Absent: nobody in particular. */
+  /** If unset, an anonymous token is requested. */
   login?: Credential;
   signal: AbortSignal;
 }
@@ -22,7 +23,7 @@ export interface LoginWish {
 const maxTokenBytes = 256 * 1024;
 const maxChallengeLength = 4096;
 
-/** The Authorization header a challenge asks for; undefined when there is nothing to answer it with. */
+/** Returns the Authorization header for a challenge, or undefined if there are no suitable credentials. */
 export async function answerChallenge(
   connections: Connections,
   challenge: string,
@@ -44,8 +45,12 @@ async function tokenFor(
   const isSafe =
     url?.protocol === 'https:' || (url?.protocol === 'http:' && !connections.isStrict(url, registry));
   if (!url || !isSafe)
-    throw new ApiError('ServiceUnavailable', `${hostOf(registry)} names a token service that is not https`);
-  // Registries that map their paths ask for another than the repository's own.
+    throw new ApiError(
+      'ServiceUnavailable',
+      `registry ${hostOf(registry)} refers to a token service that does not use https`,
+    );
+  // Prefer the challenge's scope: a registry that remaps paths requires a scope other than the repository
+  // name.
   const scopes = scope === undefined ? [`repository:${repository}:pull`] : scope.split(' ');
   const wanted = [
     ...(service === undefined ? [] : [['service', service]]),
@@ -56,12 +61,16 @@ async function tokenFor(
     signal,
     namedBy: registry,
   });
-  if (answer.statusCode !== 200) throw await refusal(answer, `${url.host} gives no token`);
+  if (answer.statusCode !== 200)
+    throw await refusal(answer, `failed to get a registry token from ${url.host}`);
   const token = tokenIn(await readBody(answer, maxTokenBytes));
   return token === undefined ? undefined : `Bearer ${token}`;
 }
 
-/** An identity token is handed in as OAuth has it, a password as ever: not all services know both ways. */
+/**
+ * Builds the token request: an OAuth2 POST for an identity token, and a GET with Basic auth for a password,
+ * because not all token services support both.
+ */
 function tokenRequest(
   url: URL,
   wanted: [string, string][],
@@ -81,7 +90,10 @@ function tokenRequest(
   };
 }
 
-/** `Bearer realm="https://…",service="…", Basic realm="…"`: what is said of one scheme; undefined when it is not offered. */
+/**
+ * Returns one scheme's parameters from a challenge such as `Bearer realm="https://…",service="…", Basic
+ * realm="…"`, or undefined if the scheme is not offered.
+ */
 function challengeFields(challenge: string, scheme: 'basic' | 'bearer'): Record<string, string> | undefined {
   const offer = new RegExp(`(?:^|,)\\s*${scheme}\\b((?:[\\s,]+\\w+=(?:"[^"]*"|[^\\s,"]+))*)`, 'i');
   const fields = offer.exec(challenge.slice(0, maxChallengeLength))?.[1];

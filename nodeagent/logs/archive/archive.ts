@@ -1,12 +1,15 @@
 /**
- * Where copies of logs are put, so that they outlast the node: files by name, in a directory that all nodes share or in a bucket of an
- * S3-compatible store. Whatever is read there may have been written by another node.
+ * The log archive stores copies of logs so that they outlive their node. It is a directory shared by all
+ * nodes or an S3-compatible bucket. Any file in it may have been written by another node.
  */
-/** Names are relative paths of checked parts. */
+/** A store of named files. Names are relative paths whose components the caller has validated. */
 export interface Archive {
-  /** Replaces what is there. */
+  /** Writes a file, replacing any existing file with that name. */
   put(name: string, bytes: Buffer): Promise<void>;
-  /** All names that begin with `prefix`, which ends in a slash, in order; none where there is no such directory. */
+  /**
+   * Returns the sorted names that start with `prefix`, which must end in a slash. A missing directory gives
+   * an empty list.
+   */
   list(prefix: string): Promise<string[]>;
   get(name: string): Promise<Buffer>;
 }

@@ -1,6 +1,6 @@
 /**
- * Copies of logs in a bucket of S3 or of a store that speaks like it (MinIO, Ceph, SeaweedFS). Keys, region and endpoint come from a file
- * in the form of AWS's own (`aws_access_key_id = …`), which is read anew each time, so that keys can be replaced.
+ * A log archive in an S3 or S3-compatible bucket (MinIO, Ceph, SeaweedFS). The keys, region and endpoint come
+ * from an AWS-style credentials file, which is read on every request so that keys can be rotated.
  */
 import { readFile } from 'node:fs/promises';
 import { AwsClient } from 'aws4fetch';
@@ -9,7 +9,7 @@ import type { Archive } from './archive.ts';
 
 export interface BucketPlace {
   bucket: string;
-  /** Without slashes around it; may be empty. */
+  /** The key prefix, without leading or trailing slashes. May be empty. */
   prefix: string;
 }
 
@@ -19,7 +19,7 @@ const maxErrorLetters = 300;
 export class BucketArchive implements Archive {
   readonly #place: BucketPlace;
   readonly #credentialsFile: string | undefined;
-  /** Names in one answer; stores give no more than 1000. */
+  /** The number of keys per list response. S3 returns at most 1000. */
   readonly #pageSize: number;
 
   constructor(place: BucketPlace, credentialsFile: string | undefined, pageSize = 1000) {
@@ -59,7 +59,10 @@ export class BucketArchive implements Archive {
     return this.#place.prefix === '' ? name : `${this.#place.prefix}/${name}`;
   }
 
-  /** Throws ApiError ServiceUnavailable with what the store says. */
+  /**
+   * Sends a signed request to the bucket. On failure, throws ApiError ServiceUnavailable with the store's
+   * error.
+   */
   async #ask(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Response> {
     const { client, endpoint } = await this.#connect();
     const url = `${endpoint}/${this.#place.bucket}${path.startsWith('?') ? '' : '/'}${path}`;
@@ -86,7 +89,7 @@ export class BucketArchive implements Archive {
   }
 }
 
-/** `name = value` of the first section. */
+/** Parses the `name = value` lines of an AWS credentials file. The first value of each name wins. */
 export function settingsIn(text: string): Record<string, string> {
   const settings: Record<string, string> = {};
   for (const line of text.replace(/^\uFEFF/, '').split(/\r?\n/)) {
@@ -97,5 +100,5 @@ export function settingsIn(text: string): Record<string, string> {
 }
 
 function unavailable(endpoint: string, why: string): ApiError {
-  return new ApiError('ServiceUnavailable', `the store of log copies at ${endpoint}: ${why}`);
+  return new ApiError('ServiceUnavailable', `request to the log archive at ${endpoint} failed: ${why}`);
 }

@@ -1,4 +1,7 @@
-/** The names of a log's copies, and the log read from them: by any node, also when the one that wrote it is gone. */
+/**
+ * Names the files of an archived log and reads the log back from them. Any node can read it, even after the
+ * node that wrote it is deleted.
+ */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -7,7 +10,7 @@ import { type LogQuery, printLog } from '../log-reader.ts';
 import type { Archive } from './archive.ts';
 import type { Piece } from './new-pieces.ts';
 
-/** Whose log: the names of its objects, as they were checked when it was made. */
+/** Identifies the container that a log belongs to. The names were validated when the task was created. */
 export interface LogOwner {
   namespace: string;
   task: string;
@@ -25,7 +28,10 @@ interface Copy {
 const maxCopyBytes = 64 * 1024 ** 2;
 const endings: Record<LogFormat, string> = { 'k8s-file': 'log', plain: 'txt' };
 
-/** `shop/web-0-0/<uid>/main/0/00000003-1893456000000.log.gz`. The same piece has the same name, however often it is copied. */
+/**
+ * Returns the archive file name of a log chunk, such as
+ * `shop/web-0-0/<uid>/main/0/00000003-1893456000000.log.gz`. Copying a chunk again gives the same name.
+ */
 export function copyName(
   owner: LogOwner,
   { start, format }: { start: number; format: LogFormat },
@@ -38,19 +44,28 @@ export function copyName(
 function directoryOf({ namespace, task, uid, container }: LogOwner): string {
   const parts = [namespace, task, uid, container];
   if (!parts.every((part) => /^[a-z0-9][a-z0-9.-]*$/i.test(part)))
-    throw new ApiError('BadRequest', `no task has such a name: ${JSON.stringify(parts.join('/'))}`);
+    throw new ApiError(
+      'BadRequest',
+      `invalid namespace, task name, UID or container name in ${JSON.stringify(parts.join('/'))}`,
+    );
   return `${parts.join('/')}/`;
 }
 
 export interface CopyQuery extends LogQuery {
   previous: boolean;
-  /** In the text as it is printed: what is before it is left out. */
+  /** The number of bytes of formatted output to skip. */
   offsetBytes?: number | undefined;
-  /** A log that began earlier is not found. Plain text, which the unconfined driver writes, has no times to compare. */
+  /**
+   * A log that started before this time is reported as not found. Has no effect on the unconfined driver's
+   * plain-text logs, which lack timestamps.
+   */
   notBeforeMs?: number | undefined;
 }
 
-/** Of the newest start, or of the one before it. Throws ApiError NotFound when there are no copies. */
+/**
+ * Reads the archived log of a container's latest run, or of its previous run. Throws ApiError NotFound if
+ * there is none.
+ */
 export async function copiedLog(
   archive: Archive,
   owner: LogOwner,
@@ -61,7 +76,7 @@ export async function copiedLog(
   const starts = [...new Set(copies.map(({ start }) => start))].sort((left, right) => right - left);
   const start = starts[previous ? 1 : 0];
   if (start === undefined || copies.some(({ fromMs }) => fromMs > 0 && fromMs < notBeforeMs))
-    throw new ApiError('NotFound', `there is no copy of the log of ${owner.namespace}/${owner.task}`);
+    throw new ApiError('NotFound', `no archived log found for task ${owner.namespace}/${owner.task}`);
   const wanted = copies.filter((copy) => copy.start === start);
   const { limitBytes = Number.POSITIVE_INFINITY } = query;
   const text = printLog(entriesOf(archive, wanted, query), {
@@ -108,7 +123,7 @@ async function* lastLines(
   for (let at = copies.length - 1, left = count; at >= 0 && left > 0; at--) {
     const entries = await entriesIn(archive, copies[at]!);
     const ends = entries.flatMap(({ isEnd }, index) => (isEnd ? [index] : []));
-    // What stands behind the last end counts as a line, as it does for `tail`.
+    // An unterminated last line counts as a line, as it does for `tail`.
     const lines = ends.length + (entries.at(-1)?.isEnd === false ? 1 : 0);
     parts.unshift(lines > left ? entries.slice((ends[lines - left - 1] ?? -1) + 1) : entries);
     left -= lines;

@@ -1,4 +1,4 @@
-/** Copies of logs in a directory, usually one on the network that all nodes have mounted. */
+/** A log archive in a directory, usually a network file system that all nodes mount. */
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Archive } from './archive.ts';
@@ -13,7 +13,7 @@ export class DirectoryArchive implements Archive {
   async put(name: string, bytes: Buffer): Promise<void> {
     const path = join(this.#directory, name);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    // Whoever reads meanwhile gets the whole of it or nothing.
+    // Write and then rename, so that readers never see a partial file.
     await writeFile(`${path}.part`, bytes, { mode: 0o600 });
     await rename(`${path}.part`, path);
   }

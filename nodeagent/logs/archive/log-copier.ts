@@ -1,6 +1,6 @@
 /**
- * Copies the logs of a node's tasks to one destination as they grow, and those of tasks that are gone to their end. How far it came stands
- * beside each log, so that a restarted agent goes on there: no line is missing, and none comes twice.
+ * Ships the logs of a node's tasks, including deleted tasks, to one destination as they grow. A checkpoint
+ * file next to each log lets a restarted agent resume without losing or duplicating lines.
  */
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -16,7 +16,7 @@ import type { Archive } from './archive.ts';
 import { copyName, type LogOwner } from './copied-log.ts';
 import { logStart, newPieces, type Piece, type Position } from './new-pieces.ts';
 
-/** One start of a container. */
+/** Identifies the log of one run of a container. */
 export interface CopiedLog {
   owner: LogOwner;
   job: string | undefined;
@@ -25,14 +25,16 @@ export interface CopiedLog {
 }
 
 export interface LogDestination {
-  /** The ending of the file beside each log that says how far it has come there. */
+  /**
+   * The file extension of the checkpoint that records how much of a log has been sent to this destination.
+   */
   mark: string;
   maxPieceBytes: number;
-  /** A piece for which it throws comes again. */
+  /** Sends a chunk of a log. If it throws, the chunk is retried. */
   send(log: CopiedLog, piece: Piece): Promise<void>;
 }
 
-/** A piece that is sent twice replaces itself there. */
+/** Returns a destination that writes to the log archive. Sending a chunk twice overwrites the first copy. */
 export function intoArchive(archive: Archive): LogDestination {
   return {
     mark: 'copied',
@@ -52,12 +54,12 @@ export interface LogCopierOptions {
   logger: Logger;
 }
 
-/** What is lost at most when a node goes without a word. */
+/** The interval between copies, which bounds how much log output is lost if the node crashes. */
 const intervalMs = 5000;
 
 export class LogCopier {
   readonly #options: LogCopierOptions;
-  /** Of tasks that are gone: nothing new will come. */
+  /** The UIDs of deleted tasks whose logs have been copied completely. */
   readonly #done = new Set<string>();
 
   constructor(options: LogCopierOptions) {
@@ -69,7 +71,7 @@ export class LogCopier {
     return new Loop({ name: `logs-${destination.mark}`, step: () => this.copy(), intervalMs, clock, logger });
   }
 
-  /** Everything that is new. Throws what the destination says; the next turn goes on there. */
+  /** Copies all new log output. Throws the destination's error; the next call resumes from the checkpoint. */
   async copy(): Promise<void> {
     const { records, logDirectory, keptLogs } = this.#options;
     const present = records();
@@ -112,7 +114,10 @@ export class LogCopier {
   }
 }
 
-/** What cannot be read, after a power cut, is begun anew: lines may come twice then, and none is missing. */
+/**
+ * Reads a checkpoint. If it is unreadable, as after a power failure, copying starts over: lines may be
+ * duplicated but are not lost.
+ */
 async function positionIn(stateFile: string): Promise<Position> {
   try {
     return JSON.parse(await readFile(stateFile, 'utf8')) as Position;

@@ -1,20 +1,21 @@
 /**
- * What has been written to the log of one start since it was copied last, in pieces of whole lines, across rotations.
+ * Reads the part of a container's log that has not been copied yet, in chunks of whole lines, across
+ * rotations.
  *
- * Invariant: a position leads to the same next byte whatever the files are called by then. Files are known by how they begin, as
- * names move on and inodes are used again.
+ * Invariant: a position identifies the same byte even after files are renamed. Files are recognized by their
+ * first bytes, because rotation changes names and inodes are reused.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import type { LogPaths } from '../log-files.ts';
 import { type LogFormat, parseEntry } from '../log-lines.ts';
 
 export interface Position {
-  /** So many pieces were copied. */
+  /** The number of chunks copied so far. */
   pieces: number;
-  /** Read so far of the file that begins with `head` (in base64). */
+  /** The number of bytes already read from the file whose first bytes are `head` (base64). */
   offset: number;
   head: string;
-  /** Of the last line that was copied; '' in plain text. */
+  /** The timestamp of the last copied line. Empty for plain-text logs. */
   time: string;
 }
 
@@ -22,9 +23,9 @@ export const logStart: Position = { pieces: 0, offset: 0, head: '', time: '' };
 
 export interface Piece {
   bytes: Buffer;
-  /** Of its first line; 0 in plain text. */
+  /** The timestamp of the chunk's first line. 0 for plain-text logs. */
   fromMs: number;
-  /** Behind it. */
+  /** The position just after this chunk. */
   next: Position;
 }
 
@@ -32,7 +33,7 @@ export interface WrittenLog {
   paths: Pick<LogPaths, 'of'>;
   start: number;
   format: LogFormat;
-  /** Nothing more will be written: the last line need not have an end. */
+  /** Whether the log is complete. If so, an unterminated last line is also returned. */
   isOver: boolean;
   maxPieceBytes: number;
 }
@@ -44,7 +45,8 @@ export async function* newPieces(log: WrittenLog, position: Position): AsyncGene
   const files = await openAll(log);
   try {
     const known = position.offset === 0 ? -1 : await findFile(files, position);
-    // Rotated away since, or cut: what is older than the last line that was copied has been copied.
+    // If the checkpointed file was rotated away or truncated, skip the lines up to the last copied timestamp
+    // instead.
     const copiedUntil = known < 0 ? position.time : '';
     let last = position;
     for (const [index, file] of files.entries()) {
@@ -61,7 +63,7 @@ export async function* newPieces(log: WrittenLog, position: Position): AsyncGene
   }
 }
 
-/** The oldest first. Opened again when a rotation came between. */
+/** Opens the log's files, oldest first. Retries if the log is rotated while they are being opened. */
 async function openAll({ paths, start }: WrittenLog): Promise<FileHandle[]> {
   for (;;) {
     const names = await paths.of(start);
@@ -84,7 +86,7 @@ async function areStill(files: readonly FileHandle[], names: readonly string[]):
   return true;
 }
 
-/** The newest that begins so and is long enough; -1: none. */
+/** Returns the index of the newest file that starts with `head` and has at least `offset` bytes, or -1. */
 async function findFile(files: readonly FileHandle[], { head, offset }: Position): Promise<number> {
   for (let index = files.length - 1; index >= 0; index--) {
     const file = files[index];
@@ -114,7 +116,7 @@ async function* piecesOf(file: FileHandle, part: FilePart): AsyncGenerator<Piece
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(wanted), 0, wanted, offset);
     const isRest = bytesRead < maxPieceBytes && !isGrowing;
     const lineEnd = buffer.subarray(0, bytesRead).lastIndexOf(newline) + 1;
-    // A line longer than a piece has no end in it.
+    // A line longer than the maximum chunk size is split, because the chunk contains no newline.
     const length = isRest || (lineEnd === 0 && bytesRead === maxPieceBytes) ? bytesRead : lineEnd;
     if (length === 0) return;
     offset += length;

@@ -1,4 +1,4 @@
-/** Which archive `--log-archive` means. */
+/** Parses the `--log-archive` flag and opens the archive that it specifies. */
 import { isAbsolute } from 'node:path';
 import type { Archive } from './archive.ts';
 import { BucketArchive } from './bucket-archive.ts';
@@ -6,7 +6,10 @@ import { DirectoryArchive } from './directory-archive.ts';
 
 export type ArchivePlace = { directory: string } | { bucket: string; prefix: string };
 
-/** `/srv/logs` or `s3://bucket/prefix`. Undefined: neither. */
+/**
+ * Parses an absolute directory such as `/srv/logs`, or `s3://bucket/prefix`. Returns undefined for anything
+ * else.
+ */
 export function archivePlace(text: string): ArchivePlace | undefined {
   if (isAbsolute(text)) return { directory: text };
   const [, bucket, prefix = ''] =

@@ -1,6 +1,6 @@
 /**
- * Logs as OpenTelemetry has them (OTLP over HTTP, in JSON), for Loki, a collector, or whoever else takes that. Attributes have the
- * names of its conventions for Kubernetes, which these programs make their labels of.
+ * Exports logs as OTLP/HTTP JSON to Loki, an OpenTelemetry collector or another receiver. Attribute names
+ * follow the OpenTelemetry conventions for Kubernetes, from which receivers derive labels.
  */
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -14,7 +14,10 @@ import type { Piece } from './new-pieces.ts';
 
 export interface OtlpOptions {
   url: URL;
-  /** `Name: value` in each line. It is read anew each time, so that tokens can be replaced. */
+  /**
+   * A file with one `Name: value` HTTP header per line. It is read on every request so that tokens can be
+   * rotated.
+   */
   headersFile: string | undefined;
   node: string;
   cell: string;
@@ -24,10 +27,16 @@ export interface OtlpOptions {
 
 const timeoutMs = 30_000;
 const maxErrorLetters = 300;
-/** The receiver will never take these very lines. Other refusals end when somebody mends their cause, and nothing is lost by them. */
+/**
+ * Statuses with which the receiver permanently rejects a batch, so the batch is dropped. Other failures are
+ * retried without losing lines.
+ */
 const finalStatuses = [400, 413];
 
-/** Where logs go, of what a user has written; with no path, the usual one. Undefined: it is no such address. */
+/**
+ * Parses a user-supplied OTLP endpoint and appends `/v1/logs` if it is missing. Returns undefined if the URL
+ * is invalid.
+ */
 export function otlpUrl(text: string): URL | undefined {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '') return undefined;
@@ -37,7 +46,7 @@ export function otlpUrl(text: string): URL | undefined {
 
 export class OtlpExport implements LogDestination {
   readonly mark = 'exported';
-  /** One request each, and no line longer than Loki takes. */
+  /** Each chunk is sent as one request. This size also keeps every line within Loki's line length limit. */
   readonly maxPieceBytes = 250_000;
   readonly #options: OtlpOptions;
 
@@ -45,7 +54,10 @@ export class OtlpExport implements LogDestination {
     this.#options = options;
   }
 
-  /** Throws ApiError ServiceUnavailable with what the receiver says. */
+  /**
+   * Sends a chunk of a log. On a retryable failure, throws ApiError ServiceUnavailable with the receiver's
+   * response.
+   */
   async send(log: CopiedLog, piece: Piece): Promise<void> {
     const { url, headersFile, logger } = this.#options;
     const own = headersFile === undefined ? [] : headersIn(await readFile(headersFile, 'utf8'), headersFile);
@@ -61,7 +73,10 @@ export class OtlpExport implements LogDestination {
     const said = `${answer.status} ${(await answer.text().catch(() => '')).slice(0, maxErrorLetters)}`;
     if (answer.ok) return;
     if (!finalStatuses.includes(answer.status)) throw unavailable(url, said);
-    logger.warn({ ...log.owner, answer: said }, 'the receiver of logs refuses some lines for good');
+    logger.warn(
+      { ...log.owner, answer: said },
+      'the OTLP log receiver permanently rejected a batch of lines; dropping the batch',
+    );
   }
 
   #requestOf({ owner, job, start, format }: CopiedLog, { bytes, next }: Piece): object {
@@ -77,11 +92,13 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Where lines have no times, their place in the log keeps pieces of one moment apart.
+    // For lines without timestamps, add the file offset so that chunks sent at the same time get distinct
+    // timestamps.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {
-      // Lines that were read together have one time, and Loki takes equal lines of one time for one. A clock that was set back stays so.
+      // Lines read together share a timestamp, and Loki deduplicates equal lines with equal timestamps, so
+      // space them 1 ns apart. Backward clock jumps of 1 ms or more are preserved.
       const ownNs = nanosecondsOf(time) ?? placeNs;
       lastNs = ownNs <= lastNs && lastNs - ownNs < 1_000_000n ? lastNs + 1n : ownNs;
       return {
@@ -99,7 +116,10 @@ export class OtlpExport implements LogDestination {
   }
 }
 
-/** A line that was written in parts is one again, at the time of its first, although the other stream came between. */
+/**
+ * Joins partial entries into whole lines, even when stdout and stderr are interleaved. A line gets its first
+ * part's timestamp.
+ */
 function wholeLines(bytes: Buffer, format: LogFormat): LogEntry[] {
   const reader = new LogLines(format);
   const lines: { first: LogEntry; parts: Buffer[] }[] = [];
@@ -112,7 +132,7 @@ function wholeLines(bytes: Buffer, format: LogFormat): LogEntry[] {
   return lines.map(({ first, parts }) => ({ ...first, text: Buffer.concat(parts) }));
 }
 
-/** Since 1970, of RFC 3339. */
+/** Converts an RFC 3339 timestamp to nanoseconds since the Unix epoch. */
 function nanosecondsOf(time: string): bigint | undefined {
   const [, whole, fraction = '', zone] = /^([^.Z]+)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(time) ?? [];
   const ms = Date.parse(`${whole}${zone}`);
@@ -126,7 +146,10 @@ function attributesOf(values: Record<string, string | number>): object[] {
   }));
 }
 
-/** Throws ApiError BadRequest with the number of a line that is wrong, and without its text: it may have a secret. */
+/**
+ * Parses a file of HTTP headers. Throws ApiError BadRequest with the number of an invalid line, but not its
+ * text, which may contain a secret.
+ */
 export function headersIn(text: string, file: string): [string, string][] {
   return text.split('\n').flatMap((line, index): [string, string][] => {
     const trimmed = line.trim();
@@ -135,11 +158,11 @@ export function headersIn(text: string, file: string): [string, string][] {
     if (name !== undefined && value !== undefined) return [[name, value]];
     throw new ApiError(
       'BadRequest',
-      `${file}, line ${index + 1}: want a header, such as "X-Scope-OrgID: shop"`,
+      `${file}, line ${index + 1}: expected an HTTP header, such as "X-Scope-OrgID: shop"`,
     );
   });
 }
 
 function unavailable({ origin }: URL, why: string): ApiError {
-  return new ApiError('ServiceUnavailable', `the receiver of logs at ${origin}: ${why}`);
+  return new ApiError('ServiceUnavailable', `request to the OTLP log receiver at ${origin} failed: ${why}`);
 }

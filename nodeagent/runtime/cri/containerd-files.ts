@@ -1,15 +1,21 @@
-/** Where the files of a node's own containerd are, and which process it is. */
+/** The file paths and process ID of the containerd instance that the node agent manages. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessId } from '../process-id.ts';
 
 export interface ContainerdPlace {
   rootDirectory: string;
-  /** Kept short: sockets below it must fit 108 characters. */
+  /**
+   * The directory for runtime state. It must be short, because Unix socket paths are limited to 108
+   * characters.
+   */
   runDirectory: string;
 }
 
-/** The process as it was started, running or not; undefined when there never was one since the machine started. */
+/**
+ * Returns the last started containerd process, which may have exited. Undefined if none was started since
+ * boot.
+ */
 export function knownContainerd(place: ContainerdPlace): ProcessId | undefined {
   try {
     return JSON.parse(readFileSync(processFile(place), 'utf8'));

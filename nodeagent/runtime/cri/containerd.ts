@@ -1,6 +1,7 @@
 /**
- * A containerd of the node's own, apart from any other on the machine: started by the agent, left running when the
- * agent ends, started anew when it died. Containers do not need it to live: their parent is a shim.
+ * Manages a private containerd instance, separate from any other on the machine. The agent starts it,
+ * restarts it if it dies and leaves it running on exit. Containers survive without it, because their parent
+ * process is a shim.
  *
  *   <root>/containerd/  images, snapshots, log      <run>/containerd/  socket, state, config.toml, process.json
  */
@@ -22,7 +23,9 @@ import {
 import { CriClient } from './cri-client.ts';
 import { writeEngineNetwork } from './engine-network.ts';
 
-/** What the engine makes of an image when a sandbox is wanted, and what `host` roots are made of. */
+/**
+ * The minimal image that containerd uses as its sandbox (pause) image, and as the root of `host` containers.
+ */
 export const skeletonImage = 'gantry.local/skeleton:2';
 
 const patienceMs = 30_000;
@@ -43,7 +46,10 @@ export class Containerd {
     this.endpoint = `unix://${socketOf(place.runDirectory)}`;
   }
 
-  /** Resolves when it answers; at once when it runs. Throws ApiError ServiceUnavailable when it does not. */
+  /**
+   * Starts containerd if it is not running and waits until it responds. Throws ApiError ServiceUnavailable if
+   * it fails to start.
+   */
   async ensure(): Promise<void> {
     if (!this.#starting && this.#process && isRunning(this.#process)) return;
     this.#starting ??= this.#start().finally(() => {
@@ -52,7 +58,7 @@ export class Containerd {
     await this.#starting;
   }
 
-  /** Its containers must be gone. */
+  /** Stops containerd and deletes its runtime state. All its containers must be removed first. */
   async end(): Promise<void> {
     const running = this.#process;
     const deadlineMs = this.#clock.monotonicMs() + patienceMs;
@@ -105,7 +111,7 @@ async function startProcess(place: ContainerdPlace): Promise<ProcessId> {
   }
 }
 
-/** Only what differs from what containerd does by itself. */
+/** Returns containerd's config.toml, with only the settings that differ from the defaults. */
 function configuration({ rootDirectory, runDirectory }: ContainerdPlace, network: object): string {
   const cri = 'plugins."io.containerd.grpc.v1.cri"';
   const home = homeOf(runDirectory);
@@ -136,5 +142,5 @@ ${Object.entries(network)
 
 function lastWords(place: ContainerdPlace): string {
   const log = readFileSync(logOf(place), 'utf8').trim();
-  return `containerd does not answer: ${log.split('\n').at(-1) || 'it said nothing'}`;
+  return `containerd is not responding; last line of its log: ${log.split('\n').at(-1) || '(empty)'}`;
 }

@@ -105,7 +105,7 @@ describe('pulling', () => {
     const puller = pullerFor();
     const said: string[] = [];
     await puller.pull(app('1'), (progress) => said.push(progress)).catch(() => {});
-    expect(said).toEqual(['waiting for other image pulls to finish', 'asking the registry']);
+    expect(said).toEqual(['waiting for other image pulls to finish', 'contacting the registry']);
     const authFile = join(directory, 'auth.json');
     writeFileSync(authFile, registry.dockerConfig());
     await pullerFor({ authFile }).pull(app('1'), (progress) => said.push(progress));
