@@ -1,4 +1,7 @@
-/** How the text of a flag is read. Each throws ApiError BadRequest, naming the flag. */
+/**
+ * Parsers for the node agent's flag values. Each throws ApiError BadRequest with the flag's name if the value
+ * is invalid.
+ */
 
 import type { Taint } from '../api/kinds/nodes/node.ts';
 import { rateProblem } from '../api/kinds/tasks/bandwidth.ts';
@@ -11,14 +14,14 @@ import { type ArchivePlace, archivePlace } from './logs/archive/open-archive.ts'
 import { otlpUrl } from './logs/archive/otlp-export.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';
 
-/** `name`: of the flag, without the `--`. */
+/** Parses a flag's value. `name` is the flag's name without the leading `--`. */
 export type Reader<T> = (given: string, name: string) => T;
 
 export function text(given: string): string {
   return given;
 }
 
-/** a,b,c */
+/** Parses a comma-separated list, such as `a,b,c`. */
 export function list(given: string): string[] {
   return given.split(',').filter(Boolean);
 }
@@ -28,20 +31,20 @@ export function wholeNumber(given: string, name: string): number {
   throw wrong(name, `must be a whole number, not ${JSON.stringify(given)}`);
 }
 
-/** 7d, 12h; milliseconds. */
+/** Parses a duration such as `7d` or `12h` into milliseconds. */
 export function duration(given: string, name: string): number {
   const ms = durationMs(given);
   if (ms !== undefined) return ms;
   throw wrong(name, durationError(given) ?? '');
 }
 
-/** 500M, 1Gi */
+/** Parses a quantity such as `500M` or `1Gi` into bytes. */
 export function bytes(given: string, name: string): number {
   if (isQuantity(given) && wholeUnits(given) >= 0) return wholeUnits(given);
   throw wrong(name, `must be an amount such as 500M or 1Gi, not ${JSON.stringify(given)}`);
 }
 
-/** 0.01 */
+/** Parses a positive decimal number, such as `0.01`. */
 export function positive(given: string, name: string): number {
   if (/^\d{1,6}(\.\d{1,6})?$/.test(given) && Number(given) > 0) return Number(given);
   throw wrong(name, `must be a number above 0, not ${JSON.stringify(given)}`);
@@ -73,30 +76,33 @@ export function subdomain(given: string, name: string): string {
   return given;
 }
 
-/** unix:///run/containerd/containerd.sock */
+/** Validates a Unix socket URL, such as `unix:///run/containerd/containerd.sock`. */
 export function unixSocket(given: string, name: string): string {
   if (/^unix:\/\/\/./.test(given)) return given;
   throw wrong(name, `must be unix:///path, not ${JSON.stringify(given)}`);
 }
 
-/** /srv/logs, s3://bucket/prefix */
+/** Parses a log archive location, such as `/srv/logs` or `s3://bucket/prefix`. */
 export function archive(given: string, name: string): ArchivePlace {
   const place = archivePlace(given);
   if (place) return place;
   throw wrong(name, `must be an absolute path or s3://bucket/prefix, not ${JSON.stringify(given)}`);
 }
 
-/** What is wrong is not repeated: it may have a password. */
+/** Parses an OTLP endpoint URL. The error omits the value, because it may contain a password. */
 export function logReceiver(given: string, name: string): URL {
   const url = otlpUrl(given);
   if (url) return url;
-  throw wrong(name, `must be an http or https URL; who asks is said in the file of --${name}-headers`);
+  throw wrong(
+    name,
+    `must be an http or https URL without credentials; put credentials in the --${name}-headers file`,
+  );
 }
 
-/** Left to the controllers. */
+/** The `--task-cidr` value that lets the controllers allocate the node's range. */
 export const automatic = 'auto';
 
-/** 10.0.0.7, or one of each IP family: 10.0.0.7,fd00::7; as the kernel writes them. */
+/** Parses one IP address, or one per IP family (`10.0.0.7,fd00::7`), into canonical form. */
 export function addresses(given: string, name: string): string[] {
   const all = given.split(',').map((each) => canonicalAddress(each.trim()));
   const families = all.map(familyOf);
@@ -105,7 +111,7 @@ export function addresses(given: string, name: string): string[] {
   throw wrong(name, `must be an address, or one of each IP family, not ${JSON.stringify(given)}`);
 }
 
-/** 10.1.0.0/16, or one of each IP family, or auto; as the kernel writes them. */
+/** Parses one CIDR (`10.1.0.0/16`), one per IP family, or `auto`. Returns CIDRs in canonical form. */
 export function taskRange(given: string, name: string): string {
   if (given === automatic) return given;
   try {
@@ -115,29 +121,29 @@ export function taskRange(given: string, name: string): string {
   }
 }
 
-/** /path[:rw],… */
+/** Parses a list of host paths in the form `/path[:rw],…`. */
 export function allowedPaths(given: string, name: string): AllowedPath[] {
   const paths = parseAllowedPaths(given);
   if (paths) return paths;
   throw wrong(
     name,
-    `wants absolute paths, such as /data or, to be written to, /data:rw; not ${JSON.stringify(given)}`,
+    `must be a list of absolute paths, such as /data (read-only) or /data:rw (writable), not ${JSON.stringify(given)}`,
   );
 }
 
-/** cpu=2,memory=1Gi; amounts come back canonical. */
+/** Parses resource amounts such as `cpu=2,memory=1Gi` into canonical quantities. */
 export function amounts(given: string, name: string): Record<string, string> {
   return Object.fromEntries(pairs(given, name).map(([key, amount]) => [key, canonicalQuantity(amount)]));
 }
 
-/** 10G: so many a second */
+/** Parses a per-second rate, such as `10G`. */
 export function rate(given: string, name: string): string {
   const problem = rateProblem(given);
   if (problem) throw wrong(name, `${problem}, not ${JSON.stringify(given)}`);
   return canonicalQuantity(given);
 }
 
-/** zone=a,disk=ssd */
+/** Parses labels, such as `zone=a,disk=ssd`. */
 export function labels(given: string, name: string): Record<string, string> {
   const all = pairs(given, name);
   for (const [key, value] of all) {
@@ -147,14 +153,14 @@ export function labels(given: string, name: string): Record<string, string> {
   return Object.fromEntries(all);
 }
 
-/** gpu:NoSchedule,team=a:NoExecute */
+/** Parses taints, such as `gpu:NoSchedule,team=a:NoExecute`. */
 export function taints(given: string, name: string): Taint[] {
   return list(given).map((text) => {
     const [, key = '', value, effect] =
       /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(text) ?? [];
     const problem = effect
       ? (qualifiedNameError(key) ?? labelValueError(value ?? ''))
-      : 'wants name[=value]:effect';
+      : 'must have the form name[=value]:effect';
     if (problem) throw wrong(name, `${JSON.stringify(text)}: ${problem}`);
     return { key, effect: effect as Taint['effect'], ...(value === undefined ? {} : { value }) };
   });
@@ -163,7 +169,7 @@ export function taints(given: string, name: string): Taint[] {
 function pairs(given: string, name: string): [string, string][] {
   return list(given).map((pair) => {
     const at = pair.indexOf('=');
-    if (at <= 0) throw wrong(name, `wants name=value pairs, not ${JSON.stringify(pair)}`);
+    if (at <= 0) throw wrong(name, `must be a list of name=value pairs, not ${JSON.stringify(pair)}`);
     return [pair.slice(0, at), pair.slice(at + 1)];
   });
 }

@@ -1,6 +1,6 @@
 /**
- * The command line of the node agent: one row per flag, `field: flag(how it is written, how its text is read, what holds
- * when it is absent, what it is for)`. A flag that is wrong is named in the error, and nothing has been started by then.
+ * The node agent's command line. Each row defines one flag: `field: flag(syntax, parser, default,
+ * description)`. All flags are validated before anything starts, and an error names the invalid flag.
  */
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
@@ -10,266 +10,331 @@ import * as read from './flag-values.ts';
 import { familyWords } from './network/ip-family.ts';
 
 const rows = {
-  kubeconfig: required('--kubeconfig <file>', read.text, 'where the API server is, and who this node is'),
-  name: required('--name <name>', read.text, 'of the node, as in its certificate'),
+  kubeconfig: required(
+    '--kubeconfig <file>',
+    read.text,
+    "kubeconfig file with the API server's address and this node's credentials",
+  ),
+  name: required('--name <name>', read.text, 'name of the node; must match the name in its certificate'),
   rootDirectory: required(
     '--root-dir <dir>',
     read.text,
-    'what outlives a reboot: images, volumes, records of tasks',
+    'directory for data that persists across reboots: images, volumes and task records',
   ),
-  runDirectory: required('--run-dir <dir>', read.text, 'what does not, such as /run/gantry'),
+  runDirectory: required(
+    '--run-dir <dir>',
+    read.text,
+    'directory for runtime state that a reboot clears, such as /run/gantry',
+  ),
   pkiDirectory: required(
     '--pki-dir <dir>',
     read.text,
-    'ca.crt, node.crt and node.key, for the agent as a server',
+    "directory with ca.crt, node.crt and node.key, used by the agent's HTTPS server",
   ),
   rotateCertificates: onOff(
     '--rotate-certificates',
-    'ask the cluster in time for new certificates in place of node.crt and that of the kubeconfig',
+    "automatically renew node.crt and the kubeconfig's client certificate before they expire",
   ),
   addresses: required(
     '--address <ip[,ip]>',
     read.addresses,
-    'where the API server and other nodes reach this one; with a comma, one of each IP family',
+    'IP address at which the API server and other nodes reach this node; for dual-stack, one IPv4 and one IPv6 address separated by a comma',
   ),
-  port: required('--port <n>', read.port, 'of the agent, usually 10250'),
+  port: required('--port <n>', read.port, "port of the agent's HTTPS server, usually 10250"),
   machine: optional(
     '--machine <dir,dir,dir>',
     read.list,
-    "directories of 'gantry server' and 'join', where they set it up: 'gantry upgrade' may replace it",
+    "installation directories of this machine, set by 'gantry server' and 'gantry join'; allows 'gantry upgrade' to upgrade this machine",
   ),
   driver: flag(
     '--driver <name>',
     read.oneOf('auto', 'oci', 'cri', 'unconfined'),
     'auto',
-    'how tasks run: in containers by runc (oci) or containerd (cri), or as plain processes (unconfined)',
+    'how to run tasks: oci (containers with runc), cri (containers with containerd), unconfined (plain processes without isolation), or auto to detect',
   ),
   plainForAll: onOff(
     '--plain-for-all',
-    'where tasks are plain processes: all of them, not only those that tolerate gantry.dev/unconfined',
+    'with the unconfined driver, accept all tasks, not only those that tolerate the gantry.dev/unconfined taint',
   ),
   criEndpoint: optional(
     '--cri-endpoint <unix:///path>',
     read.unixSocket,
-    'a containerd that is there, for --driver cri',
+    'socket of an existing containerd to use with --driver cri',
   ),
-  logDirectory: optional('--log-dir <dir>', read.text, 'logs of tasks; default: logs in --root-dir'),
+  logDirectory: optional(
+    '--log-dir <dir>',
+    read.text,
+    'directory for task logs (default: logs under --root-dir)',
+  ),
   keepLogsMs: flag(
     '--keep-logs <duration>',
     read.duration,
     '7d',
-    'how long logs of tasks that are gone can still be read; 0: not at all',
+    'how long to retain the logs of deleted tasks; 0 disables retention',
   ),
-  keepLogsBytes: flag('--keep-logs-size <amount>', read.bytes, '1Gi', 'no more of them than that'),
+  keepLogsBytes: flag(
+    '--keep-logs-size <amount>',
+    read.bytes,
+    '1Gi',
+    'maximum total size of the retained logs of deleted tasks',
+  ),
   logArchive: optional(
     '--log-archive <dir or s3://bucket/prefix>',
     read.archive,
-    'where logs are copied to as they grow, so that they outlast this node; the same for all nodes',
+    'directory or S3 location to which task logs are continuously copied, so that they survive the loss of this node; use the same value on all nodes',
   ),
   logArchiveCredentials: optional(
     '--log-archive-credentials <file>',
     read.text,
-    'for s3://: aws_access_key_id, aws_secret_access_key, region and endpoint_url, as in ~/.aws/credentials',
+    'credentials file for an S3 --log-archive, in the format of ~/.aws/credentials: aws_access_key_id, aws_secret_access_key, region and endpoint_url',
   ),
   logExport: optional(
     '--log-export <url>',
     read.logReceiver,
-    'where logs are sent as they grow, by OTLP over HTTP: a collector, or http://loki:3100/otlp',
+    'OTLP/HTTP endpoint to which task logs are continuously sent, such as an OpenTelemetry collector or http://loki:3100/otlp',
   ),
   logExportHeaders: optional(
     '--log-export-headers <file>',
     read.text,
-    'for it: one header in each line, such as "Authorization: Bearer …"',
+    'file with HTTP headers for --log-export, one per line, such as "Authorization: Bearer …"',
   ),
-  imageDirectory: optional('--image-dir <dir>', read.text, 'default: images in --root-dir'),
+  imageDirectory: optional(
+    '--image-dir <dir>',
+    read.text,
+    'directory for container images (default: images under --root-dir)',
+  ),
   preloadDirectory: optional(
     '--preload-dir <dir>',
     read.text,
-    'archives of images to take in at start and never to collect; default: preload in --root-dir',
+    'directory of image archives that are imported at startup and never garbage collected (default: preload under --root-dir)',
   ),
-  cgroupParent: optional('--cgroup-parent <path>', read.text, 'of all tasks; default: /gantry/<name>'),
-  labels: flag('--labels <name=value,…>', read.labels, '', 'of the node'),
-  taints: flag('--taints <name[=value]:effect,…>', read.taints, '', 'of a new node, such as gpu:NoSchedule'),
+  cgroupParent: optional(
+    '--cgroup-parent <path>',
+    read.text,
+    'parent cgroup of all tasks (default: /gantry/<name>)',
+  ),
+  labels: flag('--labels <name=value,…>', read.labels, '', 'labels to set on the node'),
+  taints: flag(
+    '--taints <name[=value]:effect,…>',
+    read.taints,
+    '',
+    'taints to set when the node first registers, such as gpu:NoSchedule',
+  ),
   capacity: flag(
     '--capacity <name=amount,…>',
     read.amounts,
     '',
-    'instead of what is found, such as cpu=2,memory=4Gi',
+    "override the node's detected capacity, such as cpu=2,memory=4Gi",
   ),
   networkBandwidth: optional(
-    '--network-bandwidth <bits a second>',
+    '--network-bandwidth <bits per second>',
     read.rate,
-    'that tasks can ask for, such as 10G; default: the speed of the link with --address, where it tells one',
+    'network bandwidth that tasks can request, such as 10G (default: the link speed of the interface that has --address, if known)',
   ),
   diskBandwidth: optional(
-    '--disk-bandwidth <bytes a second>',
+    '--disk-bandwidth <bytes per second>',
     read.rate,
-    'that tasks can ask for, such as 500M; default: none',
+    'disk bandwidth that tasks can request, such as 500M (default: none)',
   ),
   systemReserved: flag(
     '--system-reserved <name=amount,…>',
     read.amounts,
     'memory=100Mi',
-    'what tasks do not get: for the system',
+    'resources reserved for the operating system and not allocatable to tasks',
   ),
-  agentReserved: flag('--agent-reserved <name=amount,…>', read.amounts, '', 'the same for the agent'),
+  agentReserved: flag(
+    '--agent-reserved <name=amount,…>',
+    read.amounts,
+    '',
+    'resources reserved for the node agent and not allocatable to tasks',
+  ),
   cpuPolicy: flag(
     '--cpu-policy <name>',
     read.oneOf('none', 'static'),
     'none',
-    'static: cores of their own for whole cores of Guaranteed tasks',
+    'CPU management policy: none, or static to give exclusive CPUs to containers of Guaranteed tasks that request whole CPUs',
   ),
   leaseDurationSeconds: flag(
     '--lease-duration-seconds <n>',
     read.wholeNumber,
     '20',
-    'the node is taken for lost when it has not been heard for so long',
+    "duration of the node's lease; the node is considered unreachable if it does not renew the lease within this time",
   ),
   shutdownGraceSeconds: flag(
     '--shutdown-grace-period-seconds <n>',
     read.wholeNumber,
     '30',
-    'what all tasks together get to end in when the machine shuts down (SIGPWR)',
+    'total time that tasks get to terminate when the machine shuts down (signaled by SIGPWR)',
   ),
   maxProcesses: optional(
     '--max-processes <n>',
     read.wholeNumber,
-    'of all tasks together; default: as the machine',
+    "maximum number of processes and threads for all tasks together (default: the machine's limit)",
   ),
   sharedMachine: onOff(
     '--shared-machine',
-    'other nodes run here too: what tasks of this one use is all it uses',
+    "other nodes run on this machine too, so report only this node's tasks as its resource usage",
   ),
   allowedHostPaths: flag(
     '--allow-host-path </path,…>',
     read.allowedPaths,
     '',
-    "which of the node's own files tasks may read, or with /path:rw also write",
+    'host paths that tasks may mount as hostPath volumes; read-only unless written as /path:rw',
   ),
   sharedDirectories: flag(
     '--mount </path,…>',
     read.allowedPaths,
     '',
-    'the same, and containers without an image see them without asking',
+    'like --allow-host-path, but also mounts the paths automatically in containers that have no image',
   ),
   cdiDirectories: flag(
     '--cdi-spec-dirs <dir,…>',
     read.list,
     '/etc/cdi,/var/run/cdi',
-    'where vendors describe devices',
+    'directories with Container Device Interface (CDI) spec files',
   ),
   sharedGpus: flag(
     '--shared-gpus <kind,…>',
     read.list,
     '',
-    'devices of which tasks may have parts, such as nvidia.com/gpu',
+    'CDI device kinds of which tasks may request a fraction, such as nvidia.com/gpu',
   ),
 
   cell: flag(
     '--cell <name>',
     read.subdomain,
     'gantry',
-    "the cluster's name: the last part of the names of its tasks",
+    'name of the cluster, used as the DNS domain of its tasks and services',
   ),
-  dnsPort: flag('--dns-port <n>', read.wholeNumber, '53', '0: no DNS'),
+  dnsPort: flag(
+    '--dns-port <n>',
+    read.wholeNumber,
+    '53',
+    "port of the node's cluster DNS server; 0 disables it",
+  ),
   serviceProxy: flag(
     '--service-proxy <name>',
     read.oneOf('nft', 'none'),
     'nft',
-    'what forwards the addresses of services',
+    'how traffic to Service IPs is forwarded: nft (nftables), or none to disable forwarding',
   ),
   taskCidr: optional(
     '--task-cidr <range>',
     read.taskRange,
-    'addresses for tasks with a network of their own, with a comma a range of each IP family; or auto: a part of what the controllers have (--cluster-cidr); default: there are none',
+    "CIDR from which tasks with their own network namespace get IP addresses; for dual-stack, one per IP family separated by a comma; auto uses a range allocated from the controllers' --cluster-cidr (default: no task network)",
   ),
   taskRoutes: flag(
     '--task-routes <how>',
     read.oneOf('auto', 'vxlan', 'none'),
     'auto',
-    'to tasks of other nodes: through VXLAN where there is a router between (auto), always (vxlan: for clouds that pass on only addresses they know), or made by others (none)',
+    'how to route to tasks on other nodes: auto (VXLAN only where a router is in between), vxlan (always VXLAN, for clouds that drop packets with unknown addresses), or none (routes are managed externally)',
   ),
 
   streamsPerTask: flag(
     '--max-streams-per-task <n>',
     read.wholeNumber,
     '32',
-    'exec, attach and port-forward open at once',
+    'maximum number of concurrent exec, attach and port-forward streams per task',
   ),
-  streamsPerNode: flag('--max-streams <n>', read.wholeNumber, '256', 'the same for all tasks together'),
+  streamsPerNode: flag(
+    '--max-streams <n>',
+    read.wholeNumber,
+    '256',
+    'maximum number of concurrent exec, attach and port-forward streams on the node',
+  ),
 
   evictionHard: flag(
     '--eviction-hard <signal<amount,…>',
     read.text,
     defaultHard,
-    'tasks are evicted at once when the node has less',
+    'hard eviction thresholds; tasks are evicted immediately when a resource falls below its threshold',
   ),
-  evictionSoft: flag('--eviction-soft <signal<amount,…>', read.text, '', 'the same after a grace period'),
+  evictionSoft: flag(
+    '--eviction-soft <signal<amount,…>',
+    read.text,
+    '',
+    'soft eviction thresholds; tasks are evicted when a resource stays below its threshold for --eviction-soft-grace-period',
+  ),
   evictionSoftGrace: flag(
     '--eviction-soft-grace-period <signal=time,…>',
     read.text,
     '',
-    'which, such as 1m30s',
+    'how long each soft threshold must be met before tasks are evicted, such as memory.available=1m30s',
   ),
   evictionMinimumReclaim: flag(
     '--eviction-minimum-reclaim <signal=amount,…>',
     read.text,
     '',
-    'how much more must be free before it is over',
+    'amount that must be free beyond an eviction threshold before evictions stop',
   ),
   pressureTransitionSeconds: flag(
     '--eviction-pressure-transition-seconds <n>',
     read.wholeNumber,
     '300',
-    'how long a pressure is told after it was last seen',
+    'how long a node pressure condition stays set after its threshold was last met',
   ),
 
   lending: flag(
     '--lending <name>',
     read.oneOf('on', 'off'),
     'on',
-    'off: cpu and memory that production tasks reserve and do not use are lent to nobody',
+    'overcommit (on or off): let lower-priority tasks use CPU and memory that production tasks request but do not use',
   ),
   lendingHalfLifeSeconds: flag(
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'after this time half of what a task had no use for is taken for free to lend',
+    "time after which half of a task's unused resource request becomes available for overcommit",
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',
     read.positive,
     '0.01',
-    'how many lent tasks may have to end, for each that runs for a day: with more, less is lent',
+    'target number of evictions per task per day for tasks on reclaimed resources; above this rate the node overcommits less',
   ),
 
-  registriesFile: optional('--registries <file>', read.text, 'mirrors and certificates of registries (YAML)'),
+  registriesFile: optional(
+    '--registries <file>',
+    read.text,
+    'YAML file that configures mirrors and certificates for image registries',
+  ),
   registryAuthFile: optional(
     '--registry-auth <file>',
     read.text,
-    "the node's own logins (a Docker configuration)",
+    "Docker config file with the node's credentials for image registries",
   ),
   imageGcHighPercent: flag(
     '--image-gc-high-percent <n>',
     read.percent,
     '85',
-    'of the disk: images are collected from here',
+    'disk usage percentage at which image garbage collection starts',
   ),
-  imageGcLowPercent: flag('--image-gc-low-percent <n>', read.percent, '80', 'down to here'),
+  imageGcLowPercent: flag(
+    '--image-gc-low-percent <n>',
+    read.percent,
+    '80',
+    'disk usage percentage at which image garbage collection stops',
+  ),
   imageGcMinAgeSeconds: flag(
     '--image-gc-min-age-seconds <n>',
     read.wholeNumber,
     '120',
-    'younger images are kept',
+    'minimum age of an image before it can be garbage collected',
   ),
 };
 
-/** For the process itself: `--help`, or a flag there is not, ends it. Throws ApiError BadRequest naming a flag that is missing or wrong. */
+/**
+ * Parses this process's command line. `--help` or an unknown flag exits the process. Throws ApiError
+ * BadRequest if a flag is missing or invalid.
+ */
 export function processFlags(): AgentFlags {
   return flagsOf(agentCommand().parse().opts());
 }
 
-/** For who is about to start an agent. Throws ApiError BadRequest naming the flag that is missing or wrong. */
+/**
+ * Parses agent flags without exiting, for callers that are about to start an agent. Throws ApiError
+ * BadRequest if a flag is missing or invalid.
+ */
 export function parseFlags(args: readonly string[]): AgentFlags {
   const command = agentCommand()
     .helpOption(false)
@@ -281,7 +346,9 @@ export function parseFlags(args: readonly string[]): AgentFlags {
 }
 
 function agentCommand(): Command {
-  const command = new Command('gantry-node').description('Runs the tasks that are bound to this node.');
+  const command = new Command('gantry-node').description(
+    "Gantry's node agent. Registers this machine as a node and runs the tasks scheduled to it.",
+  );
   for (const { option } of Object.values(rows)) command.addOption(option);
   return command;
 }
@@ -311,13 +378,19 @@ function flagsOf(texts: Record<string, Given>) {
   };
 }
 
-/** Others could not be told the way to such tasks. */
+/**
+ * Rejects a task CIDR in an IP family in which the node has no address, because other nodes could not route
+ * to it.
+ */
 function refuseForeignRanges(addresses: readonly string[], taskCidr = ''): void {
   const families = addresses.map((address) => familyWords(address).family);
   const ranges = taskCidr.includes('/') ? taskCidr.split(',') : [];
   const foreign = ranges.find((range) => !families.includes(familyWords(range).family));
   if (foreign !== undefined)
-    throw new ApiError('BadRequest', `--task-cidr: the node has no --address of the IP family of ${foreign}`);
+    throw new ApiError(
+      'BadRequest',
+      `--task-cidr: the node has no --address in the same IP family as ${foreign}`,
+    );
 }
 
 export type AgentFlags = ReturnType<typeof flagsOf>;

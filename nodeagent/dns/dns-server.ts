@@ -1,6 +1,6 @@
 /**
- * The DNS server of a node: one UDP and one TCP socket on the node's address. Its tasks' resolv.conf names it; strangers
- * get no answer, or they could have theirs sent to somebody else.
+ * The node's DNS server: one UDP and one TCP socket on the node's address, which the tasks' resolv.conf
+ * points to. Queries from other hosts are ignored, so that the server cannot be used for reflection attacks.
  */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { type Answering, answerMessage } from './dns-message.ts';
 import { FrameReader, framed } from './forwarder.ts';
 
 export interface DnsServerOptions extends Answering {
-  /** Whether who asks from this address belongs to the node. */
+  /** Whether a client address belongs to this node or one of its tasks. */
   isOwn: (address: string) => boolean;
   logger: Logger;
 }
@@ -27,7 +27,7 @@ export class DnsServer {
     this.#options = options;
   }
 
-  /** Gives the port. Rejects when one of the sockets cannot be had; nothing is left open then. */
+  /** Starts listening and returns the port. If either socket cannot be bound, closes both and rejects. */
   async listen(address: string, port: number): Promise<number> {
     try {
       const bound = await this.#listenUdp(address, port);
@@ -61,7 +61,9 @@ export class DnsServer {
       socket.once('error', reject);
       socket.bind({ address, port, exclusive: true }, () => {
         socket.off('error', reject);
-        socket.on('error', (error) => this.#options.logger.warn({ err: error }, 'DNS over UDP'));
+        socket.on('error', (error) =>
+          this.#options.logger.warn({ err: error }, "error on the DNS server's UDP socket"),
+        );
         this.#udp = socket;
         resolve(socket.address().port);
       });
@@ -98,7 +100,7 @@ export class DnsServer {
     answerMessage(this.#options, message, transport)
       .then((answer) => answer && reply(answer))
       .catch((error: unknown) => {
-        this.#options.logger.warn({ err: error }, 'a DNS query could not be answered');
+        this.#options.logger.warn({ err: error }, 'failed to respond to a DNS query');
       });
   }
 }

@@ -1,4 +1,7 @@
-/** Questions about other names go to the node's own resolvers, as they came, one after another, each with a deadline. */
+/**
+ * Forwards queries for names outside the cluster to the node's upstream resolvers. It tries the resolvers in
+ * order, each with a timeout.
+ */
 
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -6,10 +9,13 @@ import { connect } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 
 export interface ForwarderOptions {
-  /** Looked up for each question: a node may learn of them after its agent has started. */
+  /**
+   * Returns the upstream resolvers. Called for each query, because the node's resolvers may be configured
+   * after the agent starts.
+   */
   resolvers: () => readonly Resolver[];
   clock: Clock;
-  /** Default 2 s each. */
+  /** The timeout for each resolver. Defaults to 2 s. */
   timeoutMs?: number;
 }
 
@@ -20,7 +26,10 @@ export interface Resolver {
 
 export type Transport = 'udp' | 'tcp';
 
-/** More at once, and who asks is told to ask again later. */
+/**
+ * The maximum number of concurrent upstream queries. Further queries get SERVFAIL, so that the client retries
+ * later.
+ */
 const maxInFlight = 512;
 
 export class Forwarder {
@@ -31,7 +40,10 @@ export class Forwarder {
     this.#options = options;
   }
 
-  /** The answer of the first resolver that knows one, else what the last said instead; undefined when none says anything. */
+  /**
+   * Returns the first upstream response that is not a server error, or else the last error response. Returns
+   * undefined if no resolver responds.
+   */
   async ask(query: Buffer, transport: Transport): Promise<Buffer | undefined> {
     if (this.#inFlight >= maxInFlight) return undefined;
     this.#inFlight++;
@@ -48,7 +60,9 @@ export class Forwarder {
     }
   }
 
-  /** With an id of its own choice, so that nobody off the path can guess what answer is waited for. */
+  /**
+   * Queries one resolver. Uses a new random query ID, so that an off-path attacker cannot spoof the response.
+   */
   #askOne(query: Buffer, transport: Transport, resolver: Resolver): Promise<Buffer | undefined> {
     const { clock, timeoutMs = 2_000 } = this.#options;
     const asked = Buffer.from(query);
@@ -74,7 +88,10 @@ function isAnswerTo(query: Buffer, answer: Buffer): boolean {
   return answer.length >= 12 && answer.readUInt16BE(0) === query.readUInt16BE(0) && (answer[2]! & 0x80) !== 0;
 }
 
-/** SERVFAIL, NOTIMP or REFUSED: the C libraries ask the next one, too. */
+/**
+ * Returns whether the response is SERVFAIL, NOTIMP or REFUSED. C library resolvers also try the next server
+ * on these codes.
+ */
 function isRefusal(answer: Buffer): boolean {
   return [2, 4, 5].includes(answer[3]! & 0xf);
 }
@@ -84,13 +101,17 @@ interface Ears {
   onError: () => void;
 }
 
-/** Gives what ends the exchange. A connected socket hears only the one it asks. */
+/**
+ * Sends the query over UDP and returns a function that closes the socket. The socket is connected, so it
+ * receives only from that resolver.
+ */
 function askByUdp(query: Buffer, { address, port }: Resolver, { onAnswer, onError }: Ears): () => void {
   const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
   let isOpen = true;
   socket.on('message', onAnswer);
   socket.on('error', onError);
-  // No callback of `connect`: it is called for a failure, too, and swallows that.
+  // Use the event, not the callback of `connect`: the callback also runs on failure and suppresses the error
+  // event.
   socket.once('connect', () => {
     if (isOpen) socket.send(query);
   });
@@ -113,14 +134,14 @@ function askByTcp(query: Buffer, { address, port }: Resolver, { onAnswer, onErro
   return () => socket.destroy();
 }
 
-/** DNS over TCP: each message behind its length in two bytes. */
+/** Prefixes a message with its two-byte length, as DNS over TCP requires. */
 export function framed(message: Buffer): Buffer {
   const length = Buffer.alloc(2);
   length.writeUInt16BE(message.length);
   return Buffer.concat([length, message]);
 }
 
-/** Takes messages out of a stream of frames. */
+/** Splits a TCP stream into length-prefixed DNS messages. */
 export class FrameReader {
   #rest: Buffer = Buffer.alloc(0);
 

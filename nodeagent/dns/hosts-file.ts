@@ -1,17 +1,22 @@
-/** /etc/hosts of a task: itself, and what it wants to call others. Pure. */
+/** Generates a task's /etc/hosts, with the task's own names and its host aliases. Pure functions. */
 import type { HostAlias } from '../../api/kinds/tasks/task-names.ts';
 
 export interface HostsFacts {
-  /** Its own, one of each IP family that it has. */
+  /** The task's addresses, at most one per IP family. */
   addresses: readonly string[];
-  /** The task's own, the most qualified first. */
+  /** The task's host names, fully qualified name first. */
   names: readonly string[];
   hostAliases?: readonly HostAlias[];
-  /** Of the node whose network the task shares; absent when it has its own. */
+  /**
+   * The node's /etc/hosts, for a task on the host network. Unset if the task has its own network namespace.
+   */
   nodeHosts?: string | undefined;
 }
 
-/** As kubelet begins the file; programs tell by it that the hosts are not the node's. */
+/**
+ * The same header that the kubelet writes. Some programs use it to detect that this is not the node's hosts
+ * file.
+ */
 const ownHosts = `# Kubernetes-managed hosts file.
 127.0.0.1\tlocalhost
 ::1\tlocalhost ip6-localhost ip6-loopback

@@ -1,18 +1,21 @@
-/** resolv.conf: what the node's says, and what its tasks' should. */
+/** Parses the node's resolv.conf and generates the resolv.conf of tasks. */
 import type { DnsConfig } from '../../api/kinds/tasks/task-names.ts';
 import { kubernetesZone } from './zone.ts';
 
-/** More the C libraries do not ask. */
+/** C library resolvers use at most three nameservers. */
 const maxNameservers = 3;
 
 export interface ResolvConf {
   nameservers: string[];
   search: string[];
-  /** `ndots:5`. */
+  /** Resolver options, such as `ndots:5`. */
   options: string[];
 }
 
-/** Later `search` lines win, as in resolv.conf(5). A lone dot (systemd writes it) is no domain, and musl finds nothing beside it. */
+/**
+ * Parses a resolv.conf. The last `search` line wins, as in resolv.conf(5). A lone dot (which systemd writes)
+ * is dropped, because it breaks lookups in musl.
+ */
 export function parseResolvConf(text: string): ResolvConf {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/));
   const search = lines.filter(([word]) => word === 'search' || word === 'domain').at(-1) ?? [];
@@ -38,23 +41,24 @@ export function resolvConfText({ nameservers, search, options }: ResolvConf): st
   ].join('\n');
 }
 
-/** Who answers the cluster's names, and what their last part is. */
+/** The cluster's DNS servers and its DNS domain. */
 export interface TaskResolution {
   nameservers: string[];
   zone: string;
 }
 
-/** What the policy starts from; `resolution` is absent where nobody answers the cluster's names. */
+/** The inputs to a task's DNS policy. `resolution` is unset if the node has no cluster DNS. */
 export interface ResolutionFacts {
   namespace: string;
   resolution?: TaskResolution | undefined;
-  /** The node's own. */
+  /** The node's own resolv.conf. */
   node: ResolvConf;
 }
 
 /**
- * `web`, `web.ns` and `web.ns.svc` are found as they are, unless the policy is another than ClusterFirst. They are looked
- * for in the zone that is nobody else's: in a cell called dev, `example.com` must not become `example.com.dev`.
+ * Returns a task's resolv.conf. With the ClusterFirst policy, the short names `web`, `web.ns` and
+ * `web.ns.svc` resolve. The search list uses cluster.local and not the cluster's name, which may be a public
+ * domain: in a cluster named dev, `example.com` must not resolve as `example.com.dev`.
  */
 export function taskResolvConf(
   { dnsPolicy = 'ClusterFirst', dnsConfig = {} }: { dnsPolicy?: string; dnsConfig?: DnsConfig },
@@ -72,7 +76,10 @@ export function taskResolvConf(
   return withConfig({ nameservers, search, options: ['ndots:5', ...patience] }, dnsConfig);
 }
 
-/** An agent that is started again answers within a second: a question is put again, not given up. */
+/**
+ * Resolver options that make clients retry quickly. A restarting agent serves DNS again within a second, so
+ * lookups survive the restart.
+ */
 const patience = ['timeout:1', 'attempts:5'];
 
 function withConfig(base: ResolvConf, config: DnsConfig): ResolvConf {

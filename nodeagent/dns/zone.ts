@@ -1,14 +1,16 @@
 /**
- * The names of the cluster, as a pure function of what the node knows of services:
+ * Resolves cluster DNS names, as a pure function of the node's view of Services:
  *
- *   <service>.<ns>.svc.<zone>                 its address; of a headless one, its endpoints'
- *   <host>.<service>.<ns>.svc.<zone>          one endpoint, by host name or by address (10-0-0-7)
- *   <index>.<job>.<ns>.task.<zone>            a task of a job, by its IPv4 address if it has one;  <job>.<ns>.task.<zone> all of them
- *   <address>.<ns>.pod.<zone>                 that address, written 10-0-0-7 or fd00--7
- *   _<port>._<protocol>.<any of the above>    SRV: where that port is
+ *   <service>.<ns>.svc.<zone>          the cluster IP, or the endpoints of a headless Service
+ *   <host>.<service>.<ns>.svc.<zone>   one endpoint, by host name or by address (10-0-0-7)
+ *   <index>.<job>.<ns>.task.<zone>     one task of a job (its IPv4 address, if it has one)
+ *   <job>.<ns>.task.<zone>             all tasks of a job
+ *   <address>.<ns>.pod.<zone>          that address, written as 10-0-0-7 or fd00--7
+ *   _<port>._<protocol>.<any above>    SRV records for that port
  *
- * Every name exists in the zone of the cell and, for manifests made for Kubernetes, in cluster.local. That zone is ours
- * alone; what a cell is called may well be a domain of the internet (dev, app): there, only names such as these are ours.
+ * Every name exists both under the cluster's name and, for Kubernetes manifests, under cluster.local. The
+ * server is authoritative for all of cluster.local. The cluster's name may also be a public domain (dev,
+ * app), so in that zone the server answers only for names of the forms above.
  */
 import { isIP } from 'node:net';
 import type { Answer } from 'dns-packet';
@@ -20,23 +22,25 @@ import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Random } from '../../lib/random.ts';
 
 export interface ServiceNames {
-  /** Whether what is not here does not exist. */
+  /** Whether the data is complete, so that a name that is not found is known not to exist. */
   readonly isKnown: boolean;
   service(namespace: string, name: string): Service | undefined;
   serviceAt(address: string): Service | undefined;
   slicesOf(namespace: string, service: string): EndpointSlice[];
   slicesOfJob(namespace: string, job: string): EndpointSlice[];
-  /** Those with an endpoint there. */
+  /** Returns the EndpointSlices that have an endpoint with this address. */
   slicesAt(address: string): EndpointSlice[];
-  /** Whether the namespace has anything with a name. */
+  /** Returns whether any DNS name exists in the namespace. */
   hasNames(namespace: string): boolean;
 }
 
 export interface ZoneOptions {
   names: ServiceNames;
-  /** `dev`, `cluster.local`: the first is the one that answers name. */
+  /** The DNS zones, such as `dev` and `cluster.local`. PTR records use the first one. */
   zones: readonly string[];
-  /** Whether addresses of services lead anywhere on this node; if not, their names lead to endpoints. */
+  /**
+   * Whether cluster IPs are routed on this node. If not, Service names resolve directly to their endpoints.
+   */
   hasVirtualIps: () => boolean;
   random: Random;
 }
@@ -46,20 +50,23 @@ export interface Question {
   name: string;
 }
 
-/** `code` is the DNS response code; NOERROR without answers means: the name has no such record. */
+/**
+ * The result of a lookup. `code` is the DNS response code. NOERROR without answers means that the name exists
+ * but has no record of the requested type.
+ */
 export interface ZoneAnswer {
   code: 'NOERROR' | 'NXDOMAIN' | 'SERVFAIL';
   answers: Answer[];
   additionals: Answer[];
   authorities: Answer[];
-  /** The name is an alias of this one, which is elsewhere. */
+  /** The CNAME target, which the caller must resolve next. */
   alias?: string;
 }
 
 export const kubernetesZone = 'cluster.local';
 const ttl = 5;
 
-/** Undefined when the name is none of the cluster's. */
+/** Answers a query from the cluster's zones. Returns undefined if the name is not a cluster name. */
 export function answerFromZone(options: ZoneOptions, { type, name }: Question): ZoneAnswer | undefined {
   const lowered = name.toLowerCase().replace(/\.$/, '');
   const reversed = reversedAddress(lowered);
@@ -80,7 +87,7 @@ interface Asked extends Question {
   zone: string;
 }
 
-/** Where a port or an address of a name is. */
+/** One address that a name resolves to, with its host name and ports. */
 interface Place {
   host: string;
   address: string;
@@ -92,7 +99,10 @@ type Root = 'svc' | 'task' | 'pod';
 const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
-/** What could be the name of something here; `svc.dev` itself, and `www.svc.dev`, may be somebody else's. */
+/**
+ * Returns whether the labels have the form of a cluster name. Names such as `svc.dev` and `www.svc.dev` may
+ * be public domains.
+ */
 function isOurs(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
   return isRoot(root) && (labels.length > 2 || names.hasNames(namespace));
@@ -106,7 +116,8 @@ function answerLabels(options: ZoneOptions, asked: Asked): ZoneAnswer {
   const namespace = labels.pop();
   if (namespace === undefined) return nothing;
   const name = labels.pop();
-  // Not "no such record": some resolvers would take that for an answer, and try no other domain.
+  // Return NXDOMAIN for an unknown namespace. Some resolvers take an empty NOERROR as final and skip the
+  // remaining search domains.
   if (name === undefined) return options.names.hasNames(namespace) ? nothing : unknown;
   if (root === 'pod') return labels.length === 0 ? writtenAddress(asked, name) : unknown;
   const port = portOf(labels);
@@ -127,7 +138,7 @@ function answerLabels(options: ZoneOptions, asked: Asked): ZoneAnswer {
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
 }
 
-/** Takes `_http._tcp` off the front. */
+/** Removes a leading `_http._tcp` from the labels and returns its port name and protocol. */
 function portOf(labels: string[]): { name: string; protocol: string } | undefined {
   const [name, protocol] = labels;
   if (!name?.startsWith('_') || !protocol?.startsWith('_')) return undefined;
@@ -135,7 +146,10 @@ function portOf(labels: string[]): { name: string; protocol: string } | undefine
   return { name: name.slice(1), protocol: protocol.slice(1).toUpperCase() };
 }
 
-/** Its own addresses, one of each IP family that it has, when these lead anywhere, else its endpoints. */
+/**
+ * Returns the Service's cluster IPs (one per IP family) if they are routed on this node, and otherwise its
+ * endpoints.
+ */
 function placesOfService({ names, hasVirtualIps, random }: ZoneOptions, service: Service): Place[] {
   const { metadata, spec } = service;
   const { clusterIP = 'None', clusterIPs = [clusterIP] } = spec;
@@ -146,13 +160,16 @@ function placesOfService({ names, hasVirtualIps, random }: ZoneOptions, service:
   return placesOf(names.slicesOf(metadata.namespace ?? '', metadata.name), random);
 }
 
-/** Many programs listen on IPv4 alone, and some clients try no second address. Who wants both has a service with both. */
+/**
+ * Returns only the IPv4 slices, if there are any. Many programs listen only on IPv4, and some clients never
+ * try a second address. A dual-stack Service provides both families.
+ */
 function ofOneFamily(slices: readonly EndpointSlice[]): readonly EndpointSlice[] {
   const first = slices.filter(({ addressType }) => addressType !== 'IPv6');
   return first.length > 0 ? first : slices;
 }
 
-/** Those that are ready, in an order that spreads clients. */
+/** Returns the ready endpoints, shuffled to spread the load. */
 function placesOf(slices: readonly EndpointSlice[], random: Random): Place[] {
   const places = slices.flatMap(({ endpoints, ports }) =>
     endpoints.filter(isReady).map((endpoint) => placeOf(endpoint, ports)),
@@ -164,7 +181,7 @@ function placesOf(slices: readonly EndpointSlice[], random: Random): Place[] {
   return places;
 }
 
-/** An endpoint that does not say is ready, as in Kubernetes. */
+/** Returns whether an endpoint is ready. An unset condition means ready, as in Kubernetes. */
 export function isReady({ conditions }: Endpoint): boolean {
   return conditions.ready !== false;
 }
@@ -173,7 +190,10 @@ function placeOf({ addresses: [address = ''], hostname }: Endpoint, ports: reado
   return { host: hostname ?? writtenWithDashes(address), address, ports };
 }
 
-/** Also of a service with an address of its own, endpoints have names. */
+/**
+ * Returns the endpoints with the given host name or dashed address. Endpoints have DNS names even if their
+ * Service has a cluster IP.
+ */
 function placesWithHost(
   all: readonly Place[],
   host: string,
@@ -193,7 +213,10 @@ function writtenWithDashes(address: string): string {
   return address.replace(/[.:]/g, '-');
 }
 
-/** Whoever has the address: it is for certificates and cookies that want a name. */
+/**
+ * Resolves a name such as `10-0-0-7` to that address, without checking that a task has it. Such names exist
+ * for certificates and cookies, which need a host name.
+ */
 function writtenAddress({ type, name }: Asked, written: string): ZoneAnswer {
   const [record] = [written.replaceAll('-', '.'), written.replaceAll('-', ':')].flatMap((data) =>
     addressRecords(name, data),
@@ -208,7 +231,10 @@ function addressAnswer({ type, name }: Asked, places: readonly Place[]): ZoneAns
   return { ...nothing, answers: records.filter((record) => type === 'ANY' || record.type === type) };
 }
 
-/** None for what is no address: endpoints that people write may be names. */
+/**
+ * Returns an A or AAAA record, or none if `data` is not an IP address. Manually written endpoints may contain
+ * host names.
+ */
 function addressRecords(name: string, data: string): Answer[] {
   const type = ({ 4: 'A', 6: 'AAAA' } as const)[isIP(data)];
   return type === undefined ? [] : [{ type, name, ttl, data }];
@@ -229,7 +255,7 @@ function serviceRecords(
   );
   if (found.length === 0) return unknown;
   if (type !== 'SRV' && type !== 'ANY') return nothing;
-  // Who has an address of each family is one place.
+  // A dual-stack endpoint gets one SRV record, not one per address.
   const records = new Map(found.map((each) => [`${each.target} ${each.port}`, each]));
   const targets = new Map(found.map((each) => [`${each.target} ${each.address}`, each]));
   return {
@@ -249,7 +275,10 @@ function aliasAnswer(name: string, externalName: string): ZoneAnswer {
   return { ...nothing, answers: [{ type: 'CNAME', name, ttl, data: alias }], alias };
 }
 
-/** `7.0.0.10.in-addr.arpa`, and in 32 hexadecimal digits `….ip6.arpa`; undefined for other names. */
+/**
+ * Returns the address in a reverse lookup name (`7.0.0.10.in-addr.arpa`, or 32 hex digits under `ip6.arpa`),
+ * or undefined for any other name.
+ */
 function reversedAddress(name: string): string | undefined {
   const [, written = '', root] = /^(.*)\.(in-addr|ip6)\.arpa$/.exec(name) ?? [];
   if (root === undefined) return undefined;
@@ -257,7 +286,10 @@ function reversedAddress(name: string): string | undefined {
   return root === 'in-addr' ? parts.join('.') : canonicalAddress(parts.join('').replace(/.{4}(?=.)/g, '$&:'));
 }
 
-/** Addresses of services and endpoints; of others somebody else may know. */
+/**
+ * Answers reverse lookups for Service and endpoint addresses. Returns undefined for other addresses, so that
+ * the query is forwarded.
+ */
 function answerReverse(
   options: ZoneOptions,
   { type, name }: Question,
@@ -269,7 +301,10 @@ function answerReverse(
   return { ...nothing, answers: found.map((data) => ({ type: 'PTR', name, ttl, data })) };
 }
 
-/** An endpoint is called as its services call it, or else its job. */
+/**
+ * Returns the DNS names of an address. An endpoint is named under its Services, or under its job if it is in
+ * no Service.
+ */
 function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
   const service = names.serviceAt(address)?.metadata;
   if (service) return [`${service.name}.${service.namespace}.svc.${zones[0]}`];
@@ -290,7 +325,7 @@ function apex({ type, name, zone }: Asked): ZoneAnswer {
   return type === 'SOA' || type === 'ANY' ? { ...nothing, answers: [{ ...authority(zone), name }] } : nothing;
 }
 
-/** Who gets no answer is told for how long that is so. */
+/** Adds the SOA record to an empty response, which tells the client how long to cache the negative result. */
 function negative(zone: string, answer: ZoneAnswer): ZoneAnswer {
   return answer.answers.length > 0 ? answer : { ...answer, authorities: [authority(zone)] };
 }

@@ -1,17 +1,20 @@
 /**
- * Which pressure a node is under, and which task has to go. Pure: observations and memory in, a decision and
- * the next memory out.
+ * Decides which pressure conditions a node has and which task to evict. Pure: takes observations and the
+ * previous state, and returns a decision and the next state.
  *
- * The order is kubelet's with Borg's bands before it: tasks on lent room, then the lowest band first (best-effort, batch, production,
- * monitoring); in a band those over their request, then the lower priority, then who is furthest over.
- * One task at a time: the next goes only when the last one has ended and it was not enough. A hard threshold does not
- * wait for the grace of tasks that end already: they are ranked with the others, and lose it.
+ * The ranking is the kubelet's, preceded by Borg's priority bands. Tasks on reclaimed resources are evicted
+ * first, then tasks by band (best-effort, batch, production, monitoring). Within a band, the order is: usage
+ * above requests, then lower priority, then largest excess.
+ *
+ * Only one task is evicted at a time. The next follows only if the pressure remains after the previous one
+ * has exited. A hard threshold does not wait for tasks that are already terminating: they are ranked with the
+ * others and lose their grace period if chosen.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 import { amountOf, amountText, type Signal, type Threshold } from './thresholds.ts';
 
-/** How much of what a signal is about is left, of how much. */
+/** The available amount and the total capacity of the resource behind an eviction signal. */
 export interface Observation {
   available: number;
   capacity: number;
@@ -26,17 +29,17 @@ export interface Candidate {
   diskBytes: number;
   inodes: number;
   processes: number;
-  /** It ends already, and has time for that. */
+  /** Whether the task is already terminating and within its grace period. */
   isEnding?: boolean;
-  /** Its memory is what others reserve. */
+  /** Whether the task runs on reclaimed resources, which other tasks have reserved but are not using. */
   isLent?: boolean;
 }
 
-/** What is remembered from one look to the next. */
+/** The state carried from one eviction check to the next. */
 export interface Memory {
-  /** Since when each threshold has been met, by its text. */
+  /** The time since which each threshold has been met, keyed by the threshold as a string. */
   since: ReadonlyMap<string, number>;
-  /** When each condition was last seen. */
+  /** The time at which each pressure condition was last observed. */
   lastSeen: ReadonlyMap<Pressure, number>;
 }
 
@@ -44,16 +47,16 @@ export type Pressure = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure';
 
 export interface Verdict {
   uid: string;
-  /** 0: a hard threshold. Undefined: the task's own. */
+  /** 0 for a hard threshold. If undefined, the task's own grace period applies. */
   graceSeconds: 0 | undefined;
   message: string;
 }
 
 export interface Decision {
   memory: Memory;
-  /** With why, for people. */
+  /** The active pressure conditions, each with a human-readable message. */
   pressures: Map<Pressure, string>;
-  /** Room may be made without touching a task: that is tried first. */
+  /** Whether to try freeing disk space before evicting any task. */
   reclaimDisk: boolean;
   evict?: Verdict;
 }
@@ -62,11 +65,14 @@ export interface EvictionView {
   observations: Partial<Record<Signal, Observation>>;
   thresholds: readonly Threshold[];
   tasks: readonly Candidate[];
-  /** A task told to go has not ended yet: it is being killed, or has its grace. */
+  /**
+   * Set while the previously evicted task has not exited: 'at once' if it is being killed, 'in time' if it
+   * has a grace period.
+   */
   leaving?: 'at once' | 'in time' | undefined;
-  /** Disk has just been made free as far as that goes without tasks, and what they take was measured. */
+  /** Whether disk cleanup has just run and the tasks' disk usage has been measured since. */
   isDiskReclaimed: boolean;
-  /** How long a condition is kept after it was last seen: it must not flap. */
+  /** How long a pressure condition stays set after it was last observed, to prevent flapping. */
   transitionMs: number;
   nowMs: number;
 }
@@ -80,7 +86,10 @@ const pressureOf: Record<Signal, Pressure> = {
   'imagefs.available': 'DiskPressure',
   'pid.available': 'PIDPressure',
 };
-/** What is looked after first when several run out, hard thresholds before soft ones. */
+/**
+ * The order in which signals are handled when several thresholds are met. Hard thresholds always come before
+ * soft ones.
+ */
 const urgency: readonly Signal[] = [
   'memory.available',
   'nodefs.available',
@@ -105,7 +114,9 @@ export function decideEviction(view: EvictionView, before: Memory): Decision {
   return { memory: { since, lastSeen }, pressures, ...action(due, view) };
 }
 
-/** Once met, until as much more is free as is to be reclaimed. */
+/**
+ * Returns whether a threshold is met. Once met, it stays met until the minimum reclaim amount is also free.
+ */
 function isMet(threshold: Threshold, { observations }: EvictionView, before: Memory): boolean {
   const observed = observations[threshold.signal];
   if (!observed) return false;
@@ -134,7 +145,7 @@ function action(due: readonly Threshold[], view: EvictionView): Pick<Decision, '
   return { reclaimDisk, evict: { uid: victim.uid, graceSeconds, message } };
 }
 
-/** First to go first. */
+/** Sorts tasks in eviction order, with the first victim first. */
 export function rank(tasks: readonly Candidate[], signal: Signal): Candidate[] {
   const [used, requested] = measures[signal];
   const over = (task: Candidate): number => used(task) - requested(task);
@@ -154,7 +165,7 @@ const disk: [Measure, Measure] = [
   ({ diskBytes }) => diskBytes,
   ({ requestedDiskBytes }) => requestedDiskBytes,
 ];
-/** What a task uses of it, and what of that it has asked for. */
+/** For each signal, the functions that return a task's usage and its request. */
 const measures: Record<Signal, [Measure, Measure]> = {
   'memory.available': [({ memoryBytes }) => memoryBytes, ({ requestedMemoryBytes }) => requestedMemoryBytes],
   'nodefs.available': disk,
@@ -165,10 +176,12 @@ const measures: Record<Signal, [Measure, Measure]> = {
 
 function reasonFor(pressure: Pressure, due: readonly Threshold[], view: EvictionView): string {
   const now = due.find(({ signal }) => pressureOf[signal] === pressure);
-  return now ? lack(now, view) : 'there was too little a moment ago';
+  return now
+    ? lack(now, view)
+    : 'an eviction threshold was met recently; the condition clears after the transition period';
 }
 
-/** `memory.available is 12Mi, less than 100Mi`. */
+/** Describes a met threshold, with its signal, the available amount and the limit. */
 function lack({ signal, less }: Threshold, { observations }: EvictionView): string {
   const available = observations[signal]?.available ?? 0;
   const limit = 'units' in less ? inUnits(signal, less.units) : amountText(less);

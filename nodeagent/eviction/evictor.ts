@@ -1,7 +1,7 @@
 /**
- * Looks every two seconds whether the node runs out of something, makes room on the disk, and ends tasks in the
- * order of `decideEviction` while that is not enough. Tasks that take more of the disk than they may go whenever
- * the disk was measured, however much is left.
+ * Checks the eviction thresholds every two seconds. Frees disk space first, and evicts tasks in the order of
+ * `decideEviction` while the pressure remains. After every disk measurement it also evicts tasks that exceed
+ * their own storage limits, regardless of free space.
  */
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
@@ -29,20 +29,22 @@ export interface EvictorOptions {
   usage: Pick<UsageSampler, 'refresh' | 'measureDisk' | 'onDisk' | 'storage' | 'tasks'>;
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
-  /** Makes room without touching a task that runs. */
+  /** Frees disk space without affecting running tasks. */
   reclaimDisk: () => Promise<void>;
-  /** The conditions are others now. */
+  /** Called when the node's pressure conditions change. */
   onChange: () => void;
   logger: Logger;
   clock?: Clock;
 }
 
 const intervalMs = 2000;
-/** So long nothing more is looked for on the disk after it was tidied up. */
+/** The minimum interval between two disk cleanups. */
 const reclaimAgainMs = 300_000;
-/** So long it is known what tasks take of the disk. */
+/** How long a measurement of the tasks' disk usage stays valid. */
 const freshMs = 10_000;
-/** So long after its grace a task that was told to go is waited for, as with kubelet: then another has to. */
+/**
+ * How long to wait for an evicted task beyond its grace period before evicting another, as in the kubelet.
+ */
 const cleanUpMs = 30_000;
 
 export class Evictor {
@@ -54,7 +56,7 @@ export class Evictor {
   #reclaimedMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #makingRoom: Promise<void> | undefined;
-  /** Who was told to go last, and until when it is waited for. */
+  /** The most recently evicted task, and the deadline for it to exit. */
   #last: { uid: string; leaves: EvictionView['leaving']; untilMs: number } | undefined;
 
   constructor(options: EvictorOptions) {
@@ -79,7 +81,7 @@ export class Evictor {
     await Promise.all([this.#loop.stop(), this.#makingRoom]);
   }
 
-  /** For the node's status. */
+  /** Returns the pressure conditions for the node's status. */
   conditions(): NewCondition[] {
     return words.map(({ type, pressed, relaxed }) => {
       const message = this.#pressures.get(type);
@@ -103,7 +105,7 @@ export class Evictor {
     const relaxed = decideEviction({ ...view, tasks: [] }, this.#memory);
     if (relaxed.reclaimDisk) this.#makeRoom();
     const isPressed = relaxed.pressures.size > 0;
-    // Who uses how much is measured only when somebody may have to go.
+    // Measure per-task usage only when a task may have to be evicted.
     if (isPressed) await usage.refresh();
     const tasks = isPressed ? usage.tasks().filter(canGo).map(candidate) : [];
     const decision = decideEviction({ ...view, tasks }, this.#memory);
@@ -126,11 +128,11 @@ export class Evictor {
     this.#options.evict(uid, { reason: 'Evicted', message }, graceSeconds);
   }
 
-  /** Beside the turns: memory must not run out meanwhile. */
+  /** Starts disk cleanup in the background, so that memory checks continue while it runs. */
   #makeRoom(): void {
     const { logger } = this.#options;
     this.#makingRoom ??= this.#reclaimDisk()
-      .catch((error: unknown) => logger.warn({ err: error }, 'the disk cannot be tidied up'))
+      .catch((error: unknown) => logger.warn({ err: error }, 'failed to free disk space'))
       .finally(() => {
         this.#makingRoom = undefined;
       });
@@ -139,7 +141,7 @@ export class Evictor {
   async #reclaimDisk(): Promise<void> {
     const { reclaimDisk, usage, logger } = this.#options;
     if (this.#clock.monotonicMs() - this.#reclaimedMs >= reclaimAgainMs) {
-      logger.info({}, 'the disk is nearly full: removing what no task needs');
+      logger.info({}, 'the disk is nearly full; removing data that no task uses');
       this.#reclaimedMs = this.#clock.monotonicMs();
       await reclaimDisk();
     }
@@ -159,7 +161,7 @@ export class Evictor {
     const before = this.#pressures;
     this.#pressures = pressures;
     if (words.some(({ type }) => before.has(type) !== pressures.has(type))) this.#options.onChange();
-    // A message that changes with every look would be a write with every look.
+    // Retain the first message. One that changed on every check would cause a node status write each time.
     for (const [pressure, message] of before) if (pressures.has(pressure)) pressures.set(pressure, message);
   }
 }
@@ -170,7 +172,10 @@ const words: readonly { type: Pressure; pressed: string; relaxed: string }[] = [
   { type: 'PIDPressure', pressed: 'AgentHasInsufficientPID', relaxed: 'AgentHasSufficientPID' },
 ];
 
-/** One that ends already can still lose the time it has for that. */
+/**
+ * Returns whether a task can be evicted. A terminating task still can, because eviction may cut its grace
+ * period short.
+ */
 function canGo({ record }: { record: TaskRecord }): boolean {
   return !isOver(record) && record.stop?.graceSeconds !== 0;
 }

@@ -1,11 +1,11 @@
 /**
- * The machine shuts down: the node takes no more tasks and ends those it has, band by band, the lowest first,
- * each band within its share of the time that is left.
+ * Graceful node shutdown. The node rejects new tasks and terminates running ones by priority band, lowest
+ * first. Each band gets a share of the remaining time.
  *
- *   begin → node Ready=False, new tasks refused → band after band: TERM, its share, KILL → the API server told
+ *   begin → node Ready=False, new tasks rejected → per band: TERM, wait, KILL → report to the API server
  *
- * Invariant: it is over when the deadline is, whatever tasks do. It cannot be taken back: the agent that starts
- * next, with the machine, is ready again. An agent that merely ends leaves its tasks alone.
+ * Invariant: the shutdown finishes by its deadline, whatever the tasks do. It cannot be cancelled; the node
+ * is ready again when the agent next starts. An ordinary exit of the agent leaves tasks running.
  */
 import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
@@ -13,7 +13,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {
-  /** For all tasks together. */
+  /** The total grace period for all tasks. */
   graceSeconds: number;
   agent: {
     readonly records: readonly TaskRecord[];
@@ -21,7 +21,7 @@ export interface ShutdownOptions {
     refuseTasks(refusal: Eviction): void;
     endForShutdown(uid: string, withinSeconds: number, eviction: Eviction): void;
   };
-  /** The node is not ready any more. */
+  /** Called when the shutdown begins, so that the node is reported as not ready. */
   onBegin: () => void;
   clock: Clock;
   logger: Logger;
@@ -29,7 +29,10 @@ export interface ShutdownOptions {
 
 const eviction: Eviction = { reason: 'NodeShutdown', message: 'the node is shutting down' };
 const lookMs = 50;
-/** What is killed when its time is over ends so soon; and so long the API server is waited for at last. */
+/**
+ * `killedMs` is how long a task gets to exit after SIGKILL. `reportTimeoutMs` is how long to wait for the final
+ * statuses to reach the API server.
+ */
 const killedMs = 1000;
 const toldMs = 5000;
 
@@ -42,18 +45,18 @@ export class NodeShutdown {
     this.#options = options;
   }
 
-  /** For the node's status: why it is not ready; undefined while nobody shuts it down. */
+  /** The reason and message for the node's Ready=False condition. Undefined unless a shutdown has begun. */
   get notReady(): Eviction | undefined {
     return this.#notReady;
   }
 
-  /** May be called again; there is one shutdown. Resolves when nothing is left to wait for. */
+  /** Starts the shutdown and resolves when it is complete. Repeated calls return the same promise. */
   begin(): Promise<void> {
     this.#run ??= this.#shutDown();
     return this.#run;
   }
 
-  /** Resolves at once when no shutdown has begun. */
+  /** Waits for the shutdown to complete. Resolves immediately if none has begun. */
   async whenDone(): Promise<void> {
     await this.#run;
   }
@@ -70,7 +73,10 @@ export class NodeShutdown {
       const next = firstToGo(left, ({ task }) => task.spec.priority ?? 0);
       if (!next) break;
       const shareMs = Math.max(0, deadlineMs - clock.monotonicMs()) * next.share;
-      logger.info({ band: next.band, tasks: next.tasks.length, shareMs }, 'shutting down');
+      logger.info(
+        { band: next.band, tasks: next.tasks.length, shareMs },
+        'node shutdown: terminating the tasks of a priority band',
+      );
       for (const { uid } of next.tasks) {
         tried.add(uid);
         agent.endForShutdown(uid, Math.round(shareMs / 100) / 10, eviction);
@@ -78,7 +84,7 @@ export class NodeShutdown {
       await this.#until(() => next.tasks.every(isOver), shareMs + killedMs);
     }
     await this.#until(() => agent.hasReportedEnds, toldMs);
-    logger.info({ isClean: agent.records.every(isOver) }, 'tasks have ended for the shutdown');
+    logger.info({ isClean: agent.records.every(isOver) }, 'node shutdown: finished terminating tasks');
   }
 
   async #until(holds: () => boolean, withinMs: number): Promise<void> {

@@ -1,4 +1,4 @@
-/** What is left of what a node can run out of, measured now. */
+/** Measures the eviction signals: the node's available memory, disk space, inodes and PIDs. */
 import { stat } from 'node:fs/promises';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { availableMemoryBytes, fileSystemUsage, machineUsage, maxProcesses } from '../stats/machine-usage.ts';
@@ -8,19 +8,20 @@ import type { Signal } from './thresholds.ts';
 export interface ObservedNode {
   cgroups: Cgroups;
   cgroupParent: string;
-  /** What all tasks together may have. */
+  /** The memory limit for all tasks together. */
   memoryBytes: number;
-  /** All the node has, reserves included. */
+  /** The node's total memory, including reserved memory. */
   capacityBytes: number;
-  /** The most processes and threads all tasks together may have. */
+  /** The limit on processes and threads for all tasks together. */
   maxProcesses: number;
   rootDirectory: string;
   imageDirectory: string;
 }
 
 /**
- * Memory and processes are the scarcer of two: what the machine has left, and what is left below the limits
- * of the node's own group. Images are observed by themselves only when they are on a disk of their own.
+ * Returns the current value of each eviction signal. For memory and PIDs, it is the smaller of what is free
+ * on the machine and what is free under the node's cgroup limit. `imagefs.available` is reported only if
+ * images are on a separate file system.
  */
 export async function observe(node: ObservedNode): Promise<Partial<Record<Signal, Observation>>> {
   const { cgroups, cgroupParent, rootDirectory, imageDirectory } = node;

@@ -1,6 +1,7 @@
 /**
- * Whether a task has more on the node's disk than it may: in an empty volume (`sizeLimit`), in all, or in one
- * container (`ephemeral-storage` limits). Pure; kubelet's rules, in its order and words, and how much it is.
+ * Checks whether a task exceeds a local storage limit: the `sizeLimit` of an emptyDir volume, or the
+ * `ephemeral-storage` limit of the task or a container. Uses the kubelet's rules, order and messages, and
+ * appends the usage. Pure functions.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
@@ -15,7 +16,7 @@ export type StorageUsage = Pick<TaskStorage, 'disk' | 'volumes'> & {
   containers: readonly Pick<ContainerUsage, 'name' | 'rootfs' | 'logs'>[];
 };
 
-/** Why the task has to go, for people; undefined: it may stay. */
+/** Returns the eviction message, or undefined if the task is within its limits. */
 export function overStorageLimit(usage: StorageUsage): string | undefined {
   return overVolume(usage) ?? overAll(usage) ?? overContainer(usage);
 }
@@ -30,7 +31,7 @@ function overVolume({ record, volumes }: StorageUsage): string | undefined {
   return undefined;
 }
 
-/** Those of its containers that have a limit say how much all of them may use, with its volumes. */
+/** Checks the task's total usage, including volumes, against the combined limits of its containers. */
 function overAll({ record, disk }: StorageUsage): string | undefined {
   const { containers, initContainers = [] } = record.task.spec;
   const limited = (all: readonly Container[]): Container[] =>

@@ -1,5 +1,5 @@
 /**
- * When a node has too little left: kubelet's signals and thresholds, read from its flags
+ * Parses eviction signals and thresholds from flags in the kubelet's syntax
  * (`memory.available<100Mi,nodefs.available<5%`).
  */
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -15,15 +15,15 @@ export const signals = [
 ] as const;
 export type Signal = (typeof signals)[number];
 
-/** An absolute amount, or a share of all there is. */
+/** An absolute amount, or a fraction of the capacity. */
 export type Amount = { units: number } | { share: number };
 
 export interface Threshold {
   signal: Signal;
   less: Amount;
-  /** Absent: hard, acted on at once and without grace. */
+  /** The grace period of a soft threshold. Unset for a hard threshold, which evicts immediately. */
   graceMs?: number;
-  /** How much more must be free again before it counts as past. */
+  /** The amount that must be free beyond the threshold before eviction stops. */
   minReclaim?: Amount;
 }
 
@@ -37,7 +37,7 @@ export interface ThresholdFlags {
 export const defaultHard =
   'memory.available<100Mi,nodefs.available<5%,nodefs.inodesFree<5%,imagefs.available<5%,pid.available<5%';
 
-/** Throws ApiError BadRequest naming the flag and what is wrong with it. */
+/** Parses the eviction flags. Throws ApiError BadRequest with the name of an invalid flag and the problem. */
 export function parseThresholds({ hard, soft, softGrace, minimumReclaim }: ThresholdFlags): Threshold[] {
   const graces = table('eviction-soft-grace-period', softGrace, '=', milliseconds);
   const reclaims = table('eviction-minimum-reclaim', minimumReclaim, '=', amount);
@@ -53,7 +53,10 @@ export function parseThresholds({ hard, soft, softGrace, minimumReclaim }: Thres
   const softs = [...table('eviction-soft', soft, '<', amount)].map(([signal, less]) => {
     const graceMs = graces.get(signal);
     if (graceMs !== undefined) return { signal, less, graceMs, ...reclaim(signal) };
-    throw new ApiError('BadRequest', `--eviction-soft-grace-period must say how long for ${signal}`);
+    throw new ApiError(
+      'BadRequest',
+      `--eviction-soft-grace-period must specify a grace period for ${signal}, such as ${signal}=1m30s`,
+    );
   });
   return [...hards, ...softs];
 }
@@ -62,7 +65,7 @@ export function amountOf(amount: Amount, capacity: number): number {
   return 'units' in amount ? amount.units : amount.share * capacity;
 }
 
-/** `100Mi`, `5%`: as it was written. */
+/** Formats an amount as a plain number, or as a percentage such as `5%`. */
 export function amountText(amount: Amount): string {
   return 'units' in amount ? `${amount.units}` : `${Math.round(amount.share * 10_000) / 100}%`;
 }
@@ -82,7 +85,7 @@ function table<T>(
       if (signal && value !== undefined) return [signal, value];
       throw new ApiError(
         'BadRequest',
-        `--${flag}: ${JSON.stringify(part)} is not SIGNAL${separator}AMOUNT with one of ${signals.join(', ')}`,
+        `--${flag}: ${JSON.stringify(part)} must have the form SIGNAL${separator}AMOUNT, where SIGNAL is one of ${signals.join(', ')}`,
       );
     }),
   );
@@ -94,7 +97,7 @@ function amount(word: string): Amount | undefined {
   return isQuantity(word) ? { units: wholeUnits(word) } : undefined;
 }
 
-/** `90s`, `1m30s`. */
+/** Parses a duration such as `90s` or `1m30s`. Returns undefined if it is invalid. */
 function milliseconds(word: string): number | undefined {
   if (!/^(?:\d{1,6}[smh])+$/.test(word)) return undefined;
   return sumDurationMs(word);

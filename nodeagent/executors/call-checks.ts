@@ -1,17 +1,17 @@
-/** Whether a call of an executor says what it must, as Mesos' agents check it. Pure. */
+/** Validates calls from a Mesos executor in the same way as a Mesos agent. Pure functions. */
 import type { ExecutorCall, TaskStatus } from '../../client/mesos/messages.ts';
 
-/** Whose calls are expected. */
+/** The framework and executor IDs that every call must carry. */
 export interface Caller {
   frameworkId: string;
   executorId: string;
 }
 
 const uuidBytes = 16;
-/** It becomes part of an object in the store. */
+/** The size of a status is limited because it is stored in the Task object. */
 const maxStatusLength = 512 * 1024;
 
-/** Why the call is refused. */
+/** Returns the reason to reject the call, or undefined if it is valid. */
 export function callProblem(call: Partial<ExecutorCall>, caller: Caller): string | undefined {
   if (!call.type) return "Expecting 'type' to be present";
   const problem =
@@ -43,11 +43,14 @@ function statusProblem(status: Partial<TaskStatus>, { executorId }: Caller): str
   if (typeof id?.value !== 'string') return "Expecting 'task_id' to be present";
   if (typeof uuid !== 'string') return "Expecting 'uuid' to be present";
   if (Buffer.from(uuid, 'base64').length !== uuidBytes) return "Expecting 'uuid' to have 16 bytes, in base64";
-  if (named !== undefined && named.value !== executorId) return 'The status names another executor';
+  if (named !== undefined && named.value !== executorId)
+    return 'The executor_id in the status does not match the calling executor';
   if (source !== 'SOURCE_EXECUTOR')
     return `The source of a status must be SOURCE_EXECUTOR, and not ${source}`;
   if (typeof state !== 'string' || !state.startsWith('TASK_')) return "Expecting 'state' to be present";
   if (JSON.stringify(status).length > maxStatusLength)
-    return `A status can have ${maxStatusLength} characters at most`;
-  return state === 'TASK_STAGING' ? 'TASK_STAGING is for the agent to say' : undefined;
+    return `The status exceeds the maximum size of ${maxStatusLength} characters`;
+  return state === 'TASK_STAGING'
+    ? 'An executor must not send TASK_STAGING; only the agent reports that state'
+    : undefined;
 }

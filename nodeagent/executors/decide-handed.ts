@@ -1,4 +1,7 @@
-/** What to do next about the handed tasks of a node. Pure: they and how their executors are in, steps out. */
+/**
+ * Decides the next step for each task that is handed to a Mesos executor to run. Pure: takes the state of the
+ * tasks and their executors, and returns steps.
+ */
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import { isInPlace } from '../task/resize.ts';
@@ -7,23 +10,26 @@ import { afterExecutor, killedBefore, neverCame, tooLate } from './executor-end.
 import { type HandedTask, isEnded } from './handed-task.ts';
 
 export type Step =
-  /** Together, when they are a group. */
+  /** Launches one task, or all tasks of a task group together. */
   | { do: 'launch'; executor: string; tasks: HandedTask[] }
   | { do: 'kill'; executor: string; handed: HandedTask; within: number }
   | { do: 'end'; handed: HandedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
   | { do: 'wait' };
 
 export interface Situation {
-  /** All handed tasks of the node. */
+  /** All tasks on the node that Mesos executors run. */
   handed: readonly HandedTask[];
-  /** Tasks that run in containers, executors among them. */
+  /** The records of the tasks that run in containers, including the executors themselves. */
   records: readonly TaskRecord[];
-  /** Whether the executor of this uid listens. */
+  /** Returns whether the executor with this uid is subscribed to the agent. */
   isListening: (uid: string) => boolean;
   nowMs: number;
 }
 
-/** A task may be heard of before its executor is. */
+/**
+ * How long a task waits for its executor to appear on the node. The agent may observe the task before the
+ * executor.
+ */
 export const patienceMs = 30_000;
 
 export function decideHanded(situation: Situation): Step[] {
@@ -51,7 +57,7 @@ function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: Situa
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
     return { do: 'end', handed, verdict: killedBefore };
   const { size = 1 } = handed.task.spec.executor?.group ?? {};
-  // Each group is launched once, for the first of it.
+  // Launch each group only once, when handling its first task.
   const isComplete = tasks.length >= size && tasks[0] === handed;
   const canRun = situation.isListening(executor.uid) && hasRoom(executor);
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };
@@ -70,7 +76,10 @@ function groupOf(handed: HandedTask, all: readonly HandedTask[]): HandedTask[] {
   });
 }
 
-/** What an executor that was told of the task before is called now says nothing: another may have its name. */
+/**
+ * Returns the record of the task's executor. After launch the executor is found by uid, because another one
+ * may have reused its name.
+ */
 export function executorOf(
   { handedTo, task }: Pick<HandedTask, 'handedTo' | 'task'>,
   records: readonly TaskRecord[],
@@ -86,7 +95,7 @@ export function executorOf(
   );
 }
 
-/** Its container has grown by what the task asks for, or cannot. */
+/** Returns whether the executor's container has been resized to fit its tasks, or the resize has failed. */
 function hasRoom(executor: TaskRecord): boolean {
   return executor.containers.every(
     (container) =>

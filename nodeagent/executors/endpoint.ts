@@ -1,21 +1,28 @@
-/** Where an executor finds its agent: a loopback address that no other executor of the machine has. Pure. */
+/**
+ * Chooses the endpoint at which a Mesos executor reaches the agent: a loopback address that is unique on the
+ * machine. Pure functions.
+ */
 import { createHash } from 'node:crypto';
 
 export interface Endpoint {
   address: string;
   port: number;
-  /** What the executor may show: MESOS_EXECUTOR_AUTHENTICATION_TOKEN. */
+  /** The bearer token that the executor receives as MESOS_EXECUTOR_AUTHENTICATION_TOKEN. */
   token: string;
 }
 
-/** Of Mesos' agents. */
+/** The default port of a Mesos agent. */
 const agentPort = 5051;
 const addressesPerPort = 8;
 
-/** One for each try: agents of other nodes may live on the machine, too, and programs that take a port of all addresses. */
+/**
+ * Returns a different endpoint for each attempt. An endpoint may be taken by another node's agent on this
+ * machine, or by a program that listens on all addresses.
+ */
 export function endpointFor(uid: string, attempt: number): { address: string; port: number } {
   const [one = 0, two = 0, three = 0] = createHash('sha256').update(`${uid}/${attempt}`).digest();
-  // 127.0.0.0/16 and its like are what people write by hand.
+  // Use the upper half of 127.0.0.0/8, because manually configured addresses tend to be in 127.0.0.0/16 and
+  // nearby.
   const address = `127.${(one % 127) + 128}.${two}.${(three % 254) + 1}`;
   return { address, port: agentPort + Math.floor(attempt / addressesPerPort) };
 }

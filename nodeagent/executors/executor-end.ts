@@ -1,4 +1,7 @@
-/** What becomes of tasks whose executor has ended, or never came: the states and reasons that Mesos documents. Pure. */
+/**
+ * The Mesos task states and reasons to report when a task's executor has exited or never started, as Mesos
+ * documents them. Pure functions.
+ */
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { HandedTask } from './handed-task.ts';
@@ -8,28 +11,28 @@ type Verdict = Pick<TaskStatus, 'state' | 'reason' | 'message'>;
 export const neverCame: Verdict = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
-  message: 'its executor is not on this node',
+  message: "the task's executor is not running on this node",
 };
 
 export const tooLate: Verdict = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
-  message: 'its executor is being shut down',
+  message: "the task's executor is shutting down",
 };
 
 export const killedBefore: Verdict = {
   state: 'TASK_KILLED',
   reason: 'REASON_TASK_KILLED_DURING_LAUNCH',
-  message: 'killed before its executor heard of it',
+  message: 'the task was killed before it was sent to its executor',
 };
 
 export const neverArrived: Verdict = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',
-  message: 'its executor subscribed again, and does not say whether it ever heard of it',
+  message: 'the executor resubscribed without reporting whether it had received this task',
 };
 
-/** `executor`: all its containers have ended. */
+/** Returns the final status of a task after all containers of its executor have exited. */
 export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, 'said'>): Verdict {
   const { eviction, stop, containers } = executor;
   if (eviction?.reason === 'ExecutorSilent') {
@@ -49,17 +52,18 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
     return {
       state: 'TASK_FAILED',
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
-      message: end.message ?? 'its executor never ran',
+      message: end.message ?? "the task's executor never started",
     };
-  // What has ended by itself is told to stop, too, when that is known.
+  // An executor that exits on its own also gets a stop request afterwards, so check that the request came
+  // first.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
-    return { state: 'TASK_LOST', reason, message: 'its executor was shut down' };
-  const message = end?.message ?? `its executor ended with exit code ${end?.exitCode ?? 'unknown'}`;
+    return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
+  const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;
   if (end?.reason === 'OOMKilled')
     return { state: 'TASK_FAILED', reason: 'REASON_CONTAINER_LIMITATION_MEMORY', message };
   return { state: 'TASK_FAILED', reason, message };
 }
 
-function goneWithNode(message = 'its node was shut down'): Verdict {
+function goneWithNode(message = "the task's node was shut down"): Verdict {
   return { state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED', message };
 }

@@ -1,10 +1,13 @@
-/** What an executor finds in its environment, as Mesos' agents give it. Pure. */
+/** Builds the environment variables that a Mesos agent passes to an executor. Pure functions. */
 import type { ExecutorInfo, FrameworkInfo } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { Caller } from './call-checks.ts';
 import { parsed } from './handed-task.ts';
 
-/** How long an executor may go on without its agent, and how long it may wait between two tries to reach it. */
+/**
+ * How long an executor may run while disconnected from the agent, and its maximum delay between reconnection
+ * attempts.
+ */
 const recoveryTimeout = '15mins';
 const longestBackoff = '2secs';
 
@@ -16,7 +19,10 @@ export function callerOf({ task }: Pick<TaskRecord, 'task'>): Caller {
   };
 }
 
-/** None for what is no executor. `directory`: where its container begins. */
+/**
+ * Returns the MESOS_* variables, or none if the task is not an executor. `directory` is the container's
+ * working directory.
+ */
 export function executorVariables(
   record: Pick<TaskRecord, 'task' | 'executor'>,
   { node, directory }: { node: string; directory: string },
@@ -33,7 +39,7 @@ export function executorVariables(
     MESOS_AGENT_ID: node,
     MESOS_SLAVE_ID: node,
     MESOS_SLAVE_PID: `slave(1)@${address}:${port}`,
-    // Executors outlive the agent, whether their framework asked for that or not.
+    // Executors always survive an agent restart, even if their framework did not enable checkpointing.
     MESOS_CHECKPOINT: '1',
     MESOS_RECOVERY_TIMEOUT: recoveryTimeout,
     MESOS_SUBSCRIPTION_BACKOFF_MAX: longestBackoff,

@@ -1,4 +1,7 @@
-/** An executor has room for what its tasks ask for: they run in its container. Pure. */
+/**
+ * Adds the resources of a Mesos executor's tasks to the executor's container, in which they run. Pure
+ * functions.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import {
@@ -10,10 +13,10 @@ import {
 
 type Resources = Container['resources'];
 
-/** As kubelet and this agent limit the processes of a container that names no number. */
+/** The default PID limit of a container that specifies none. */
 const usualPids = 1024;
 
-/** The executor's task, its first container with the resources of those tasks on top. */
+/** Returns the executor's Task with the resources of `tasks` added to its first container. */
 export function withRoomFor(executor: Task, tasks: readonly Task[]): Task {
   const [first, ...others] = executor.spec.containers;
   if (!first || tasks.length === 0) return executor;
@@ -24,7 +27,8 @@ export function withRoomFor(executor: Task, tasks: readonly Task[]): Task {
 
 function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Resources {
   const asked = added.map((each) => resourceAmounts(each.requests));
-  // What names no limit gets what it asks for: without any, the executor's own would end those that have one.
+  // A task without a limit contributes its request. If it contributed nothing, its usage could get the tasks
+  // that do have limits killed.
   const limited = added.map((each) => resourceAmounts({ pids: usualPids, ...each.requests, ...each.limits }));
   return {
     ...(requests ? { requests: total(requests, asked) } : {}),
@@ -32,7 +36,7 @@ function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Re
   };
 }
 
-/** Of the resources that the executor has a number for. */
+/** Adds the amounts to the executor's own. Only resources that the executor specifies are included. */
 function total(own: ResourceList, added: readonly ResourceAmounts[]): ResourceList {
   return Object.fromEntries(
     Object.entries(resourceAmounts(own)).map(([name, amount]) => [

@@ -1,8 +1,8 @@
 /**
- * The API of Mesos' agents for one executor, `POST /api/v1/executor` on a loopback address of its own, in plain HTTP:
- * calls come in, events go out on the answer to the latest SUBSCRIBE.
+ * Serves the Mesos executor API (`POST /api/v1/executor`) to one executor, over plain HTTP on a dedicated
+ * loopback address. Events are streamed in the response to the latest SUBSCRIBE call.
  *
- * Invariant: nobody but the executor's own processes is listened to.
+ * Invariant: only requests from the executor's own processes are accepted.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -15,11 +15,14 @@ import type { Endpoint } from './endpoint.ts';
 
 export interface ExecutorServerOptions extends Endpoint {
   caller: Caller;
-  /** Whether the other end belongs to the executor. */
+  /** Returns whether the socket's peer is one of the executor's processes. */
   isExecutor: (socket: Socket) => Promise<boolean>;
-  /** What cannot be kept is refused: the executor tries again. */
+  /**
+   * Handles a call. If it throws because the call cannot be stored, the request fails and the executor
+   * retries.
+   */
   onCall: (call: ExecutorCall) => void;
-  /** The executor stopped listening. */
+  /** Called when the executor's event stream closes. */
   onSilence: () => void;
 }
 
@@ -45,11 +48,11 @@ export class ExecutorServer {
   constructor(options: ExecutorServerOptions) {
     this.#options = options;
     this.#server = createServer((request, response) => this.#take(request, response));
-    // A client may use a connection again that is being closed, and lose what it says.
+    // Never close idle connections. A client could reuse one just as it closes and lose its call.
     this.#server.keepAliveTimeout = 0;
   }
 
-  /** Throws when the address is taken. */
+  /** Starts listening. Throws if the address is already in use. */
   async open(): Promise<void> {
     const { address, port } = this.#options;
     await new Promise<void>((resolve, reject) => {
@@ -58,7 +61,10 @@ export class ExecutorServer {
     });
   }
 
-  /** Who listens hears that it ends: some clients do not notice a connection that breaks. */
+  /**
+   * Closes the server. Ends the event stream cleanly first, because some clients do not notice a dropped
+   * connection.
+   */
   async close(): Promise<void> {
     const stream = this.#stream;
     if (stream?.writableLength === 0) await new Promise<void>((resolve) => stream.end(resolve));
@@ -70,19 +76,25 @@ export class ExecutorServer {
     return this.#stream !== undefined;
   }
 
-  /** Unheard where the executor does not listen. One write each: clients read an event from each piece that comes. */
+  /**
+   * Sends an event, or drops it if the executor is not subscribed. Uses one write per event, because clients
+   * parse one event per chunk.
+   */
   send(event: ExecutorEvent): void {
     this.#stream?.write(encodeRecord(this.#encode(event)));
   }
 
-  /** In the order in which they came: what is said of a task after its end is passed over. */
+  /**
+   * Handles calls in arrival order. The order matters because updates after a task's terminal status are
+   * ignored.
+   */
   #take(request: IncomingMessage, response: ServerResponse): void {
     const reading = this.#identify(request).then(() => this.#callIn(request));
     reading.catch(() => {});
     this.#last = this.#last.then(() => this.#answer(reading, request, response));
   }
 
-  /** Never rejects. */
+  /** Processes a call and writes the response. Never rejects. */
   async #answer(
     reading: Promise<ExecutorCall>,
     request: IncomingMessage,
@@ -103,13 +115,14 @@ export class ExecutorServer {
   async #identify({ method, url = '', headers, socket }: IncomingMessage): Promise<void> {
     const { isExecutor, token } = this.#options;
     if (!this.#known.has(socket) && !(await isExecutor(socket)))
-      throw new Refusal(403, 'only the executor itself may call its agent');
+      throw new Refusal(403, "only the executor's own processes may call this endpoint");
     this.#known.add(socket);
     const shown = headers.authorization;
     if (shown !== undefined && shown !== `Bearer ${token}`)
-      throw new Refusal(401, 'this is not MESOS_EXECUTOR_AUTHENTICATION_TOKEN');
-    // Mesos' own library puts the name of the agent's process first.
-    if (!/^(\/[^/]+)?\/api\/v1\/executor$/.test(url)) throw new Refusal(404, 'an agent has /api/v1/executor');
+      throw new Refusal(401, 'the bearer token does not match MESOS_EXECUTOR_AUTHENTICATION_TOKEN');
+    // The Mesos executor library prefixes the path with the agent's process name.
+    if (!/^(\/[^/]+)?\/api\/v1\/executor$/.test(url))
+      throw new Refusal(404, 'unknown path; the executor API is at /api/v1/executor');
     if (method !== 'POST') throw new Refusal(405, `Expecting 'POST', received '${method}'`);
   }
 
@@ -130,7 +143,7 @@ export class ExecutorServer {
     return call as ExecutorCall;
   }
 
-  /** Who subscribes again has given up the connection before. */
+  /** Makes this response the executor's event stream. A new subscription replaces the previous connection. */
   async #subscribe({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     const { codings, encodeMessage } = await messages();
     const wanted = headers.accept ?? '*/*';
@@ -153,7 +166,7 @@ export class ExecutorServer {
   }
 }
 
-/** Nodes without executors do without them. */
+/** Loads the Mesos message codecs lazily, so that nodes without executors never load them. */
 function messages(): Promise<typeof import('../../client/mesos/wire.ts')> {
   return import('../../client/mesos/wire.ts');
 }
@@ -163,7 +176,8 @@ async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   let bytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > maxBodyBytes) throw new Refusal(413, `a call has at most ${maxBodyBytes} bytes`);
+    if (bytes > maxBodyBytes)
+      throw new Refusal(413, `the request body exceeds the maximum size of ${maxBodyBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

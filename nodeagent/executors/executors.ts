@@ -1,10 +1,11 @@
 /**
- * The executors of a node and the tasks they run. The agent gives it the tasks it follows; it hands those of executors
- * on, and gives the others back.
+ * Manages the Mesos executors on a node and the tasks that they run. The agent passes in all of its tasks.
+ * Tasks that name an executor are handed to that executor, and the rest are returned to the agent.
  *
- *   task bound → on disk → LAUNCH → UPDATE → on disk → ACKNOWLEDGED → status of the task
+ *   task bound → stored on disk → LAUNCH → UPDATE → stored on disk → ACKNOWLEDGED → task status
  *
- * Invariant: a task that an executor may know of is never handed to it again, unless the executor says it does not.
+ * Invariant: a task that an executor may have received is never launched again, unless the executor reports
+ * that it does not have it.
  */
 import { randomBytes } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -28,32 +29,38 @@ import { type ExecutorNode, RunningExecutor } from './running-executor.ts';
 export interface ExecutorsOptions {
   node: ExecutorNode;
   rootDirectory: string;
-  /** Tasks in containers, executors among them. */
+  /** Returns the records of the tasks that run in containers, including the executors themselves. */
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
   logger: Logger;
   clock: Clock;
 }
 
-/** What the agent does when something is new. */
+/** The callbacks through which the agent learns of changes to tasks that executors run. */
 export interface Listener {
-  /** The status of this task may have changed. */
+  /** Called when a task's status may have changed. */
   onChange: (uid: string) => void;
-  /** One has ended. */
+  /** Called when a task reaches a terminal state. */
   onEnd: () => void;
 }
 
 const checkMs = 10_000;
 const openTries = 32;
 const openAgainMs = 500;
-/** As long as Mesos' agents wait for an executor to subscribe. */
+/**
+ * How long an executor may stay unsubscribed before it is evicted. Matches the Mesos agent's registration
+ * timeout.
+ */
 const longestSilenceMs = 60_000;
 
 export class Executors {
   readonly #options: ExecutorsOptions;
   readonly #tasks: HandedTasks;
   readonly #running = new Map<string, RunningExecutor>();
-  /** Executors' tasks with room for what they run, so that the same is the same object. */
+  /**
+   * Caches each executor's Task with its tasks' resources added, so that unchanged input yields the same
+   * object.
+   */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
   #listener: Listener = { onChange: () => {}, onEnd: () => {} };
@@ -66,25 +73,28 @@ export class Executors {
     this.#loop = new Loop({ name: 'executors', step, intervalMs: checkMs, clock, logger });
   }
 
-  /** After the tasks in containers are known. */
+  /** Starts managing executors. Call it after the agent has loaded its task records. */
   start(listener: Listener): void {
     this.#listener = listener;
     this.#tasks.load();
     this.#loop.start();
   }
 
-  /** Executors run on, and look for the next agent. */
+  /** Closes the executor endpoints. The executors keep running and reconnect when the agent restarts. */
   async stop(): Promise<void> {
     await this.#loop.stop();
     await Promise.all([...this.#running.values()].map((executor) => executor.close()));
   }
 
-  /** Something may have happened to an executor. */
+  /** Triggers a reconcile, because an executor's state may have changed. */
   wake(): void {
     this.#loop.wake();
   }
 
-  /** Takes over those of these tasks that executors run, all there are; gives the others, as they are to run. */
+  /**
+   * Takes the complete list of the node's tasks and manages those that executors run. Returns the rest, with
+   * each executor's resources increased to fit its tasks.
+   */
   follow(tasks: readonly Task[]): Task[] {
     const handed = tasks.filter(({ spec }) => spec.executor);
     const held = this.#tasks
@@ -95,7 +105,7 @@ export class Executors {
     return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withRoom(task));
   }
 
-  /** Whether the API server knows of every handed task that it is over. */
+  /** Whether the API server has a terminal status for every task that executors run. */
   get hasReportedEnds(): boolean {
     return this.#tasks.list().every(({ task }) => isTerminal(task.status.phase));
   }
@@ -104,13 +114,16 @@ export class Executors {
     return this.#tasks.get(uid);
   }
 
-  /** The API server knows the first thing that was said of it. */
+  /** Removes the task's oldest queued status update, after it has reached the API server. */
   told(handed: HandedTask): void {
     handed.said.shift();
     this.#tasks.save(handed);
   }
 
-  /** Gives the executor an address where it finds its agent from now on. Throws when none is free. */
+  /**
+   * Opens the endpoint at which the executor reaches the agent, and stores it in the record. Throws if no
+   * address is free.
+   */
   async open(record: TaskRecord): Promise<void> {
     if (record.executor) return this.#open(record, record.executor);
     const token = randomBytes(16).toString('hex');
@@ -121,7 +134,10 @@ export class Executors {
     }
   }
 
-  /** Asks it to end its tasks and itself. False when it does not listen. */
+  /**
+   * Sends SHUTDOWN, which asks the executor to terminate its tasks and exit. Returns false if it is not
+   * subscribed.
+   */
   shutDown(uid: string): boolean {
     const executor = this.#running.get(uid);
     if (!executor?.isListening) return false;
@@ -129,11 +145,13 @@ export class Executors {
     return true;
   }
 
-  /** Throws ApiError NotFound for what is no executor, or does not run. */
+  /**
+   * Returns the running executor. Throws ApiError NotFound if the task is not an executor or is not running.
+   */
   running(uid: string): RunningExecutor {
     const executor = this.#running.get(uid);
     if (executor) return executor;
-    throw new ApiError('NotFound', 'this task is no executor that runs here');
+    throw new ApiError('NotFound', 'the task is not a Mesos executor that is running on this node');
   }
 
   async #open(record: TaskRecord, endpoint: Endpoint): Promise<void> {
@@ -142,7 +160,7 @@ export class Executors {
     const onCall = (call: ExecutorCall): void => this.#hear(record.uid, executor, call);
     const executor = new RunningExecutor({ record, endpoint, node, clock, onCall });
     await executor.open();
-    // Both at once: whoever looks meanwhile would take it for one that has ended.
+    // Set both without an await in between, or a concurrent reconcile would treat the executor as exited.
     record.executor = endpoint;
     this.#running.set(record.uid, executor);
   }
@@ -167,7 +185,7 @@ export class Executors {
     try {
       this.#act(action);
     } catch (error) {
-      this.#options.logger.warn({ err: error }, 'a handed task cannot be written down');
+      this.#options.logger.warn({ err: error }, 'failed to save the state of a Mesos executor task to disk');
     }
   }
 
@@ -199,8 +217,8 @@ export class Executors {
   }
 
   /**
-   * Listens where executors of an agent before this one look for it, and no longer for those that have ended. False when
-   * an address is still taken, perhaps by that agent.
+   * Reopens the endpoints of executors that survived an agent restart, and closes those of exited executors.
+   * Returns false if an address is still in use, possibly by the previous agent process.
    */
   async #attend(records: readonly TaskRecord[]): Promise<boolean> {
     const live = new Map(
@@ -217,7 +235,10 @@ export class Executors {
       if (record.executor)
         await this.#open(record, record.executor).catch((error: unknown) => {
           isOpen = false;
-          this.#options.logger.warn({ uid, err: error }, 'an executor cannot reach its agent yet');
+          this.#options.logger.warn(
+            { uid, err: error },
+            'failed to open the endpoint for a Mesos executor; will retry',
+          );
         });
       const executor = this.#running.get(uid);
       executor?.beat();
@@ -274,7 +295,7 @@ export class Executors {
     for (const { status } of known?.unacknowledged_updates ?? []) this.#update(uid, executor, status);
     const received = new Set(known?.unacknowledged_tasks?.map(({ task_id: id }) => id.value));
     for (const handed of this.#tasks.list().filter((each) => each.handedTo === uid && !isEnded(each))) {
-      // What was told on the connection before may not have arrived.
+      // A KILL sent on the previous connection may have been lost, so send it again.
       delete handed.killedWithin;
       if (handed.said.length > 0 || received.has(handed.taskId)) continue;
       if (known) delete handed.handedTo;
@@ -287,11 +308,15 @@ export class Executors {
     const { task_id: id, uuid = '' } = status;
     const handed = this.#tasks.list().find((each) => each.handedTo === uid && each.taskId === id.value);
     if (handed) this.#say(handed, status);
-    else this.#options.logger.info({ task: id.value }, 'an executor speaks of a task it does not have');
+    else
+      this.#options.logger.info(
+        { task: id.value },
+        'ignoring a status update for a task that does not belong to this executor',
+      );
     executor.send({ type: 'ACKNOWLEDGED', acknowledged: { task_id: id, uuid } });
   }
 
-  /** Throws when it cannot be written down: then it was not said. */
+  /** Stores a status update and notifies the agent. If it cannot be saved, throws and discards the update. */
   #say(handed: HandedTask, status: TaskStatus): void {
     const { said, uuids } = handed;
     const next = { said: [...said], uuids };
@@ -301,7 +326,9 @@ export class Executors {
     if (isEnded(handed)) this.#listener.onEnd();
   }
 
-  /** Throws when the disk is full: then nothing has changed. */
+  /**
+   * Applies the changes and saves them. If saving fails, for example on a full disk, reverts them and throws.
+   */
   #write(handed: HandedTask, changes: Partial<HandedTask>): void {
     const before = { ...handed };
     Object.assign(handed, changes);
@@ -309,7 +336,7 @@ export class Executors {
       this.#tasks.save(handed);
     } catch (error) {
       Object.assign(handed, { handedTo: undefined, killedWithin: undefined }, before);
-      throw new Error(`a handed task cannot be written down: ${messageOf(error)}`);
+      throw new Error(`failed to save the state of a Mesos executor task to disk: ${messageOf(error)}`);
     }
   }
 }

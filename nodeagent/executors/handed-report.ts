@@ -1,4 +1,7 @@
-/** Tells the API server what was said of a handed task: one thing after another, so that whoever watches hears each. */
+/**
+ * Reports a Mesos executor's status updates to the API server one at a time, so that watchers see every
+ * update.
+ */
 import { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Client } from '../../client/client.ts';
@@ -8,13 +11,16 @@ import type { Executors } from './executors.ts';
 import { handedStatus } from './handed-status.ts';
 import { type HandedTask, isEnded } from './handed-task.ts';
 
-/** With the addresses of the node. */
+/** The client, the current time and the node's addresses, as needed to report a status. */
 export interface Report extends Addresses {
   client: Pick<Client, 'patch'>;
   nowMs: number;
 }
 
-/** Gives whether the API server may let go of the task, which is marked as deleted. */
+/**
+ * Reports the task's queued status updates. Returns true if the task is marked for deletion and the API
+ * server can now remove it.
+ */
 export async function reportHanded(
   executors: Pick<Executors, 'get' | 'told'>,
   task: Task,
@@ -31,7 +37,7 @@ export async function reportHanded(
   return task.metadata.deletionTimestamp !== undefined && (!handed || isEnded(handed));
 }
 
-/** Gives the task as the API server has it then. */
+/** Writes the oldest queued status to the API server and returns the updated Task. */
 async function tell(handed: HandedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
   const changes = statusPatch(known.status, handedStatus(handed, known.status, facts));
   if (!changes || isTerminal(known.status.phase)) return known;

@@ -1,4 +1,4 @@
-/** What an executor says of a task as the status of that task. Pure. */
+/** Converts a Mesos executor's status update into a Task status. Pure functions. */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
@@ -19,7 +19,10 @@ const phases: Partial<Record<TaskState, TaskPhase>> = {
   TASK_FINISHED: 'Succeeded',
 };
 
-/** `known`: as the API server has it, whose conditions of others are kept. */
+/**
+ * Returns the Task status for the oldest queued update. `known` is the status in the API server; conditions
+ * that other components set in it are preserved.
+ */
 export function handedStatus(
   { task, said, sinceMs }: HandedTask,
   known: Status,
@@ -50,7 +53,7 @@ export function handedStatus(
   };
 }
 
-/** `TASK_KILLED` as one CamelCase word. */
+/** Converts a Mesos state to a reason: `TASK_KILLED` becomes `Killed`. */
 function reasonOf({ state }: TaskStatus): string {
   const [, ...words] = state.split('_');
   return words.map((word) => word[0] + word.slice(1).toLowerCase()).join('');
@@ -64,7 +67,9 @@ type ContainerState = NonNullable<Status['containerStatuses']>[number]['state'];
 
 function containerState(now: TaskStatus | undefined, sinceMs: number): ContainerState {
   if (!now || phases[now.state] === 'Pending')
-    return { waiting: { reason: 'ContainerCreating', message: 'waits for its executor' } };
+    return {
+      waiting: { reason: 'ContainerCreating', message: 'waiting for the Mesos executor to start the task' },
+    };
   if (!isFinal(now.state)) return { running: { startedAt: timestamp(sinceMs) } };
   const isGood = now.state === 'TASK_FINISHED';
   return { terminated: { exitCode: isGood ? 0 : 1, reason: isGood ? 'Completed' : reasonOf(now) } };

@@ -1,6 +1,6 @@
 /**
- * A task that an executor runs: the agent starts none of its containers, and hands it to that program. What is known of
- * it here is on disk before anybody else hears of it.
+ * The state of a task that the agent hands to a Mesos executor instead of starting containers for it. Every
+ * change is saved to disk before the executor or the API server is notified.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
@@ -9,24 +9,27 @@ import type { TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
 
 export interface HandedTask {
   uid: string;
-  /** The object as last seen. */
+  /** The most recently observed Task object. */
   task: Task;
-  /** As its framework calls it. */
+  /** The Mesos task ID that the framework assigned. */
   taskId: string;
   sinceMs: number;
-  /** Uid of its executor's task. From then on the executor may know of it. */
+  /** The uid of the executor's Task. Once this is set, the executor may have received the task. */
   handedTo?: string;
-  /** What the API server is told next, then what was said after that. Nothing was said yet: empty. */
+  /**
+   * The queue of status updates to report to the API server, oldest first. Empty until the first update
+   * arrives.
+   */
   said: TaskStatus[];
-  /** Updates that came lately: their executor may send them again. */
+  /** The UUIDs of recent status updates, used to ignore duplicates that the executor resends. */
   uuids: string[];
-  /** It is to end, within so many seconds. */
+  /** The grace period in seconds, set when the task must terminate. */
   stopWithin?: number;
-  /** The executor was told so, with that time. */
+  /** The grace period in seconds of the last KILL event sent to the executor. */
   killedWithin?: number;
 }
 
-/** What others have to know of its executor's. */
+/** The number of recent update UUIDs to retain per task for detecting duplicates. */
 const rememberedUuids = 50;
 
 export function newHandedTask(task: Task, nowMs: number): HandedTask {
@@ -35,7 +38,10 @@ export function newHandedTask(task: Task, nowMs: number): HandedTask {
   return { uid: metadata.uid ?? '', task, taskId, sinceMs: nowMs, said: [], uuids: [] };
 }
 
-/** Empty where it cannot be read: then the executor will say so. */
+/**
+ * Returns the task's Mesos TaskInfo, or an empty object if it cannot be parsed. The executor then reports the
+ * error.
+ */
 export function taskInfoOf({ spec }: Task): Partial<TaskInfo> {
   return parsed<TaskInfo>(spec.executor?.info);
 }
@@ -53,7 +59,7 @@ export function isEnded({ said }: Pick<HandedTask, 'said'>): boolean {
   return last !== undefined && isFinal(last.state);
 }
 
-/** Takes down what was said of it; what was said before, or after its end, changes nothing. */
+/** Queues a status update. Ignores duplicates and updates that arrive after a terminal status. */
 export function say(handed: Pick<HandedTask, 'said' | 'uuids'>, status: TaskStatus): void {
   const { uuid } = status;
   if (isEnded(handed) || (uuid !== undefined && handed.uuids.includes(uuid))) return;

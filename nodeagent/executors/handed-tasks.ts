@@ -1,4 +1,7 @@
-/** The handed tasks of the node, each in a file of its own: `<root>/handed/<uid>.json`, replaced whole. */
+/**
+ * Stores the state of tasks that Mesos executors run, one file per task at `<root>/handed/<uid>.json`. Files
+ * are replaced atomically.
+ */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,7 +19,7 @@ export class HandedTasks {
     this.#logger = logger;
   }
 
-  /** What an agent before this one has left. */
+  /** Loads the state that the previous agent process saved. */
   load(): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(suffix))) {
@@ -25,7 +28,10 @@ export class HandedTasks {
         const handed: HandedTask = JSON.parse(readFileSync(path, 'utf8'));
         this.#known.set(handed.uid, handed);
       } catch (error) {
-        this.#logger.warn({ path, err: error }, 'a handed task cannot be read, forgetting it');
+        this.#logger.warn(
+          { path, err: error },
+          'failed to read the state file of a Mesos executor task; deleting it',
+        );
         rmSync(path, { force: true });
       }
     }
@@ -39,7 +45,7 @@ export class HandedTasks {
     return [...this.#known.values()];
   }
 
-  /** Throws when the disk is full: then nobody else may hear of the change. */
+  /** Saves the task. Throws if the disk is full, in which case the caller must not report the change. */
   save(handed: HandedTask): void {
     const path = this.#pathOf(handed.uid);
     writeFileSync(`${path}.part`, JSON.stringify(handed), { mode: 0o600 });

@@ -1,6 +1,6 @@
 /**
- * Messages of an executor to its scheduler, for whoever listens on its behalf. Nobody promises that they arrive: a few are
- * kept for a listener who is late, and the oldest dropped.
+ * Passes messages from a Mesos executor to the listener that relays them to its scheduler. Delivery is best
+ * effort: while there is no listener, the newest messages are buffered and older ones are dropped.
  */
 const mostKept = 100;
 
@@ -8,13 +8,15 @@ export class MessageBox {
   #kept: string[] = [];
   #listener: ((data: string) => void) | undefined;
 
-  /** `data` in base64. */
+  /** Delivers or buffers a message. `data` is base64-encoded. */
   put(data: string): void {
     if (this.#listener) this.#listener(data);
     else this.#kept = [...this.#kept, data].slice(-mostKept);
   }
 
-  /** The latest listener hears them. Gives what ends it. */
+  /**
+   * Replaces the current listener and delivers any buffered messages. Returns a function that unsubscribes.
+   */
   listen(listener: (data: string) => void): () => void {
     this.#listener = listener;
     for (const data of this.#kept.splice(0)) listener(data);

@@ -1,11 +1,14 @@
-/** Messages between an executor and its scheduler, as the API server asks for them: `GET /messages/…`, and `POST` for one. */
+/**
+ * The routes through which the API server relays Mesos framework messages. `GET /messages/…` streams an
+ * executor's messages, and `POST` sends one to it.
+ */
 import type { ServerResponse } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpRequest, type HttpServer, queryOf } from '../../client/transport/http-server.ts';
 import type { Executors } from './executors.ts';
 
-/** Who reads so much slower than the executor speaks misses the rest. */
+/** Messages are dropped while a slow reader has this many bytes unread. */
 const maxUnreadBytes = 16 * 1024 * 1024;
 
 export class MessageRequests {
@@ -15,11 +18,12 @@ export class MessageRequests {
     this.#executors = executors;
   }
 
-  /** The query has the uid of the executor's task. */
+  /** Registers the routes. The `uid` query parameter identifies the executor's Task. */
   serve(server: HttpServer): void {
     server.post('/messages/*', async (request, reply) => {
       const { data } = Object(await json(request.raw)) as { data?: unknown };
-      if (typeof data !== 'string') throw new ApiError('BadRequest', 'a message has data, in base64');
+      if (typeof data !== 'string')
+        throw new ApiError('BadRequest', 'the message must have a "data" field with a base64 string');
       this.#running(request).send({ type: 'MESSAGE', message: { data } });
       return reply.send();
     });
@@ -35,7 +39,7 @@ export class MessageRequests {
   }
 }
 
-/** For as long as the listener stays, or the executor. */
+/** Streams the executor's messages to the response as JSON lines until the connection closes. */
 function pass(messages: ReturnType<Executors['running']>['messages'], response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'application/json' });
   response.flushHeaders();

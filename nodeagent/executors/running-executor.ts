@@ -1,4 +1,7 @@
-/** One executor as its agent sees it: where it calls, whether it listens, and since when it does not. */
+/**
+ * The agent's connection to one Mesos executor: its endpoint, whether it is subscribed, and how long it has
+ * been disconnected.
+ */
 import type { Socket } from 'node:net';
 import type {
   ExecutorCall,
@@ -28,7 +31,7 @@ export interface RunningExecutorOptions {
   clock: Clock;
 }
 
-/** As often as Mesos' agents. */
+/** The same heartbeat interval as a Mesos agent. */
 const heartbeatMs = 30 * 60_000;
 
 export class RunningExecutor {
@@ -53,7 +56,7 @@ export class RunningExecutor {
     });
   }
 
-  /** Throws when its address is taken. */
+  /** Starts listening on the executor's endpoint. Throws if the address is already in use. */
   open(): Promise<void> {
     return this.#server.open();
   }
@@ -66,7 +69,7 @@ export class RunningExecutor {
     return this.#server.isListening;
   }
 
-  /** How long it could have subscribed and has not. */
+  /** How long the executor has been running without a subscription. 0 if it is subscribed or not running. */
   get silentMs(): number {
     const { record, clock } = this.#options;
     const starts = record.containers.flatMap(({ life }) =>
@@ -103,7 +106,10 @@ export class RunningExecutor {
     this.send({ type: 'HEARTBEAT' });
   }
 
-  /** Plain processes have no group, and nothing that would tell them apart. */
+  /**
+   * Returns whether a process in the executor's cgroup owns the socket's other end. Without cgroups this
+   * cannot be checked, so every peer is accepted.
+   */
   async #isOwn(socket: Socket): Promise<boolean> {
     const { node, record } = this.#options;
     if (!node.cgroups) return true;

@@ -1,23 +1,24 @@
 /**
- * Until when tasks that may run at most once may run here: counted from before the renewal of the node's lease
- * was sent, on the clock that runs while a machine sleeps (/proc/uptime).
+ * The deadline until which AtMostOnce tasks may run on this node. It counts from just before the last lease
+ * renewal was sent, on a clock that keeps running during suspend (/proc/uptime).
  *
- * Invariant (guarantee R4): with clocks that differ by at most a tenth of true time, the guard has killed before
- * the control plane, which waits a whole lease from when it saw the renewal, gives the node up.
+ * Invariant (guarantee R4): if clocks drift by at most 10%, the guard process kills these tasks before the
+ * control plane declares the node lost. The control plane waits a full lease duration from when it observed
+ * the renewal.
  */
 
 export interface Deadline {
-  /** Seconds since boot, whole. */
+  /** The deadline, in whole seconds since boot. */
   atSeconds: number;
-  /** Which boot: the clock began anew since any other. */
+  /** The kernel's boot ID. A deadline from another boot is invalid, because uptime restarts at zero. */
   bootId: string;
-  /** When the control plane last answered; RFC 3339, for people. */
+  /** The time of the last successful lease renewal, in RFC 3339 format. Used only in messages. */
   heardAt: string;
 }
 
-/** Clocks may differ by a tenth each way: 0.9 / 1.1 of the lease is 0.81 of it. */
+/** The usable fraction of the lease. Each clock may drift by 10%, and 0.9 / 1.1 is about 0.81. */
 const share = 0.8;
-/** The guard looks once a second, and its killing takes a moment. */
+/** A safety margin: the guard process checks once a second and needs time to kill the tasks. */
 const guardSeconds = 2;
 
 export function deadlineSeconds(sentAtSeconds: number, leaseDurationSeconds: number): number {
@@ -31,12 +32,12 @@ export function hasPassed(
   return bootId !== now.bootId || now.seconds >= atSeconds;
 }
 
-/** One line; its first word is all that the guard reads. */
+/** Formats the deadline file as one line. The guard process reads only the first field. */
 export function formatDeadline({ atSeconds, bootId, heardAt }: Deadline): string {
   return `${atSeconds} ${bootId} ${heardAt}\n`;
 }
 
-/** Text that is no deadline is one that has passed. */
+/** Parses the deadline file. Invalid content yields a deadline that has already passed. */
 export function parseDeadline(text: string): Deadline {
   const [seconds = '', bootId = '', heardAt = ''] = text.trim().split(' ');
   return { atSeconds: /^\d+$/.test(seconds) ? Number(seconds) : 0, bootId, heardAt };

@@ -1,11 +1,11 @@
 /**
- * Guarantee R4 on the node: a task with runPolicy AtMostOnce runs only while the deadline lies ahead. The agent
- * renews the deadline with the node's lease; the guard, a process of its own, keeps it.
+ * Self-fencing (guarantee R4): a task with runPolicy AtMostOnce runs only until the fencing deadline. The
+ * agent extends the deadline each time it renews the node's lease, and a separate guard process enforces it.
  *
- *   claim → listed for the guard → start … deadline passed → killed; fenced, for good
+ *   claim → register with the guard → start … deadline passes → killed and permanently fenced
  *
- * Invariants: a task is listed before any of its containers is made; a deadline that has passed is renewed only
- * after every claimed task was fenced, on disk, so that a late renewal revives nothing.
+ * Invariants: a task is registered before any of its containers is created. An expired deadline is extended
+ * only after every claimed task is recorded on disk as fenced, so that a late renewal cannot restart a task.
  */
 import { readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -39,9 +39,9 @@ export class Fence {
   readonly #options: FenceOptions;
   readonly #bootId = bootId();
   #deadline: Deadline;
-  /** How often the deadline was renewed too late. */
+  /** The number of renewals that came after the deadline had passed. */
   #lapses = 0;
-  /** One guard is started at a time. */
+  /** Serializes attempts to start the guard process. */
   #guard: Promise<void> = Promise.resolve();
 
   private constructor(options: FenceOptions, deadline: Deadline) {
@@ -49,7 +49,7 @@ export class Fence {
     this.#deadline = deadline;
   }
 
-  /** Goes on with the deadline an agent before this one has left. */
+  /** Opens the fence, resuming from the deadline that the previous agent process saved. */
   static async open(options: FenceOptions): Promise<Fence> {
     await mkdir(join(options.directory, 'tasks'), { recursive: true });
     const text = await readFile(join(options.directory, 'deadline'), 'utf8').catch(() => '');
@@ -58,7 +58,7 @@ export class Fence {
     return fence;
   }
 
-  /** Seconds since boot, time asleep included. */
+  /** Returns the seconds since boot, including time spent suspended. */
   now(): number {
     return Number.parseFloat(readFileSync('/proc/uptime', 'utf8'));
   }
@@ -67,13 +67,16 @@ export class Fence {
     return hasPassed(this.#deadline, { seconds: this.now(), bootId: this.#bootId });
   }
 
-  /** Why tasks were ended, for people. */
+  /** The human-readable reason why tasks were fenced. */
   get message(): string {
-    const since = this.#deadline.heardAt || 'this node began';
-    return `the control plane was not heard since ${since}: a task that may run at most once ends then`;
+    const since = this.#deadline.heardAt || 'this node started';
+    return `the node has had no contact with the control plane since ${since}, so it stopped this task (runPolicy AtMostOnce)`;
   }
 
-  /** The lease was renewed, by a request sent at `sentAtSeconds`. `fenceAll` runs first when that was too late. */
+  /**
+   * Extends the deadline after a lease renewal that was sent at `sentAtSeconds`. Calls `fenceAll` first if
+   * the deadline has already passed.
+   */
   async renew(sentAtSeconds: number, fenceAll: () => Promise<void>): Promise<void> {
     if (this.hasPassed()) {
       this.#lapses++;
@@ -91,8 +94,9 @@ export class Fence {
   }
 
   /**
-   * Asks the control plane for the task before its first start: a write that fails when the task was deleted or
-   * given up, and that makes giving it up on older knowledge fail. False: not now. Throws what the client throws.
+   * Claims a task before its first start by writing a condition to its status. The claim fails if the task
+   * was deleted or declared lost, and it makes a concurrent attempt to declare it lost conflict. Returns
+   * false if the task must not start now. Throws the client's errors.
    */
   async claim({ metadata }: Task): Promise<boolean> {
     const { client, clock } = this.#options;
@@ -104,7 +108,8 @@ export class Fence {
       type: 'Claimed',
       status: 'True' as const,
       reason: 'LeaseHeld',
-      // Different every time: a write that changes nothing would not be one.
+      // The timestamp makes every write differ, because an update that changes nothing would not change the
+      // resourceVersion.
       message: `claimed at ${microTimestamp(clock.now())}`,
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());
@@ -112,18 +117,18 @@ export class Fence {
     return lapses === this.#lapses && !this.hasPassed();
   }
 
-  /** From now on the guard has an eye on the task whose control group is `group`. */
+  /** Registers a task with the guard process. `group` is the task's cgroup directory. */
   async list(uid: string, group: string): Promise<void> {
     await this.#write(join('tasks', uid), `${group}\n`);
     await this.#ensureGuard();
   }
 
-  /** Nothing of the task is left. */
+  /** Unregisters a task from the guard process after it has been cleaned up. */
   async unlist(uid: string): Promise<void> {
     await rm(join(this.#options.directory, 'tasks', uid), { force: true });
   }
 
-  /** Forgets those that an agent before this one has listed, and that are gone. */
+  /** Unregisters all tasks that are not in `uids`, such as those that a previous agent process left. */
   async keepOnly(uids: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
     for (const uid of await this.#listed()) if (!uids.has(uid)) await this.unlist(uid);
   }
@@ -138,7 +143,10 @@ export class Fence {
     return this.#guard;
   }
 
-  /** Whole or not at all. The draft lies where the guard does not look. */
+  /**
+   * Writes a file atomically. The temporary file is outside the tasks directory, so the guard process never
+   * reads it.
+   */
   async #write(file: string, text: string): Promise<void> {
     const { directory } = this.#options;
     const draft = join(directory, `${basename(file)}.part`);

@@ -1,11 +1,12 @@
 /**
- * The guard: a small shell process beside the agent that outlives it, and ends the tasks that may run at most
- * once when the deadline passes, whether the agent is cut off, frozen or dead (guarantee R4).
+ * The guard is a small shell process that outlives the agent. It kills AtMostOnce tasks when the fencing
+ * deadline passes, even if the agent is partitioned, frozen or dead (guarantee R4).
  *
- *   DIR/deadline    first word: seconds since boot; unreadable counts as passed
- *   DIR/tasks/<uid> the control group directory of one task
+ *   DIR/deadline      first field: seconds since boot; an unreadable file counts as expired
+ *   DIR/tasks/<uid>   the cgroup directory of one task
  *
- * Invariant: one per node, found again by pid and start time; it ends by itself when no task is listed.
+ * Invariant: there is one guard per node, identified by its PID and start time. It exits when no task is
+ * registered.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +16,10 @@ import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 
 const endPollMs = 10;
 
-/** POSIX, for busybox as for dash. A group may fork faster than one round sees: it goes on until renewal. */
+/**
+ * The script is POSIX shell, so that it runs in both busybox and dash. It repeats the kill until the deadline
+ * is extended, because tasks may fork in between.
+ */
 const script = `
 cd "$1" || exit 1
 isEmpty() { [ -z "$(ls tasks)" ]; }
@@ -35,7 +39,7 @@ while :; do
   sleep 1
 done 2>/dev/null`;
 
-/** Starts one unless it runs. */
+/** Starts the guard process unless it is already running. */
 export async function ensureGuard(directory: string): Promise<void> {
   const known = await knownGuard(directory);
   if (known && isRunning(known)) return;
@@ -47,7 +51,7 @@ export async function ensureGuard(directory: string): Promise<void> {
   await rename(draft, join(directory, 'guard.json'));
 }
 
-/** For the end of a node, when nothing is left to guard. Resolves when it is gone. */
+/** Kills the guard process during node teardown, and resolves when it has exited. */
 export async function endGuard(directory: string): Promise<void> {
   const known = await knownGuard(directory);
   if (!known || !isRunning(known)) return;

@@ -1,4 +1,4 @@
-/** Copies a file from a server, or from elsewhere in the container, to a path where it is whole or not at all. */
+/** Downloads a URL, or copies a file from elsewhere in the container, to a destination path atomically. */
 import { createWriteStream } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -7,8 +7,8 @@ import type { ReadableStream } from 'node:stream/web';
 import { messageOf } from '../../lib/errors.ts';
 
 /**
- * `own`: a word of this process alone, where others may fetch to the same path. Throws an Error that says what could not be
- * fetched, and why.
+ * Fetches `from` to `to`. `own` is a unique suffix for the temporary file, needed if other processes may
+ * fetch to the same path. Throws an Error with the source and the cause.
  */
 export async function download(from: string, to: string, own = ''): Promise<void> {
   const draft = `${to}${own}.part`;
@@ -31,16 +31,19 @@ async function bodyOf(from: string): Promise<ReadableStream> {
   const response = await fetch(url, login === ':' ? {} : { headers: { authorization } });
   if (!response.ok) {
     await response.body?.cancel();
-    throw new Error(`the server says ${response.status} ${response.statusText}`.trim());
+    throw new Error(`the server responded with ${response.status} ${response.statusText}`.trim());
   }
   return (response.body ?? new Blob([]).stream()) as ReadableStream;
 }
 
-/** fetch() says that it failed, and why only in the cause. */
+/**
+ * Returns the underlying reason for a failure. fetch() throws a generic error and puts the details in
+ * `cause`.
+ */
 function causeOf(error: unknown): string {
   const { cause, code, syscall } = error as { cause?: unknown; code?: string; syscall?: string };
   if (code === 'ENOENT' && syscall === 'copyfile')
-    return "it is not there, or not shown to tasks: 'gantry up --mount' names directories of the node that are";
+    return "the file does not exist or is not visible to tasks; use 'gantry up --mount' to expose a node directory";
   return messageOf(cause instanceof Error ? cause : error);
 }
 

@@ -1,4 +1,4 @@
-/** Fetches files into a directory, one after the other: as they are, executable, or unpacked. */
+/** Fetches files into a directory in sequence, and optionally extracts them or makes them executable. */
 import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { download } from './download.ts';
@@ -7,13 +7,13 @@ import { isPacked, unpack } from './unpack.ts';
 
 export interface FetchOptions {
   directory: string;
-  /** Gives the path of a copy that others may have as well; absent: nothing is kept. */
+  /** Returns the path of a copy in the shared cache. If unset, nothing is cached. */
   cached?: (from: string) => Promise<string>;
-  /** Told of what is done, and of what archives hold that is left out. */
+  /** Receives progress messages, and warnings about skipped archive entries. */
   tell: (message: string) => void;
 }
 
-/** Throws an Error that says what could not be fetched, and why. */
+/** Fetches each file. Throws an Error with the source that failed and the cause. */
 export async function fetchFiles(
   wishes: readonly FileWish[],
   { directory, cached, tell }: FetchOptions,
@@ -24,7 +24,7 @@ export async function fetchFiles(
     const isExtracted = wish.extract && !wish.executable && isPacked(wish.to);
     const copy = wish.cache ? await cached?.(wish.from) : undefined;
     if (copy === undefined) await download(wish.from, path);
-    // As with Mesos, of an archive that is kept elsewhere only the content comes.
+    // As in Mesos, a cached archive is extracted without being copied into the directory.
     else if (!isExtracted) await place(copy, path);
     if (isExtracted) await unpack(copy ?? path, wish.to, { directory, onSkip: tell });
     if (wish.executable) await chmod(path, 0o755);

@@ -1,7 +1,8 @@
 /**
- * Files that were fetched before, by their addresses. Who has one open keeps it; what was used longest ago goes first.
+ * A cache of downloaded files, keyed by URL. The least recently used files are evicted first; a process that
+ * has an evicted file open can still read it.
  *
- * Invariant: what is there under its name is whole, however many fetch at once.
+ * Invariant: a cached file is always complete, even with concurrent downloads.
  */
 import { createHash } from 'node:crypto';
 import { readdir, rm, stat, utimes } from 'node:fs/promises';
@@ -15,13 +16,16 @@ export interface CacheOptions {
   clock: Clock;
 }
 
-/** The path of a copy that is there, or is fetched now. `own`: a word that no other process has. */
+/**
+ * Returns the path of the cached copy, downloading it first if needed. `own` is a temporary file suffix
+ * unique to this process.
+ */
 export async function cachedCopy(from: string, own: string, options: CacheOptions): Promise<string> {
   const { directory, clock } = options;
   const path = join(directory, createHash('sha256').update(from).digest('hex'));
   if (await stat(path).catch(() => undefined)) {
     const used = new Date(clock.now());
-    // Those of another user keep their time.
+    // This fails for a file that another user owns, which then retains its old timestamp.
     await utimes(path, used, used).catch(() => {});
     return path;
   }

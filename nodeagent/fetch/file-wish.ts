@@ -1,25 +1,25 @@
 /**
- * What is to be fetched, as the words of `gantry-fetch` say it. Options are for the address after them:
+ * Parses the arguments of `gantry-fetch`. Each option applies to the URL or path that follows it:
  *
  *   gantry-fetch --extract https://example.com/tools.tgz --executable --output=run /run/files/0
  *
- * Pure.
+ * Pure functions.
  */
 import { basename } from 'node:path/posix';
 
 export interface FileWish {
-  /** http://, https://, or the absolute path of a file. */
+  /** The source: an http:// or https:// URL, or an absolute file path. */
   from: string;
-  /** Where it goes, relative to the working directory. */
+  /** The destination path, relative to the working directory. */
   to: string;
   executable: boolean;
-  /** Whether it is unpacked, too, if its name is that of an archive. */
+  /** Whether to extract the file if it has an archive extension. */
   extract: boolean;
-  /** Whether a copy that was fetched before will do. */
+  /** Whether a previously cached copy may be used. */
   cache: boolean;
 }
 
-/** Throws an Error for words that it does not know. */
+/** Parses the command-line arguments. Throws an Error if one is invalid. */
 export function fileWishes(words: readonly string[]): FileWish[] {
   const wishes: FileWish[] = [];
   let options: Partial<FileWish> = {};
@@ -38,15 +38,19 @@ function optionOf(word: string): Partial<FileWish> {
   if (output !== undefined) return { to: output };
   const flag = word.slice(2);
   if (flag === 'executable' || flag === 'extract' || flag === 'cache') return { [flag]: true };
-  throw new Error(`unknown option ${word}: there are --executable, --extract, --cache and --output=PATH`);
+  throw new Error(
+    `unknown option ${word}; valid options are --executable, --extract, --cache and --output=PATH`,
+  );
 }
 
 function wishOf(from: string, { to = nameOf(from), ...options }: Partial<FileWish>): FileWish {
   if (!/^(https?:\/\/|\/)/i.test(from))
-    throw new Error(`cannot fetch ${from}: only http://, https:// and absolute paths`);
+    throw new Error(`cannot fetch ${from}: only http://, https:// and absolute paths are supported`);
   const parts = to.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.length === 0 || parts.includes('..') || to.startsWith('/'))
-    throw new Error(`cannot fetch ${from} to ${JSON.stringify(to)}: say a path below the working directory`);
+    throw new Error(
+      `cannot fetch ${from} to ${JSON.stringify(to)}: the destination must be a relative path inside the working directory`,
+    );
   return { executable: false, extract: false, cache: false, ...options, from, to: parts.join('/') };
 }
 

@@ -1,4 +1,7 @@
-/** The program `gantry-fetch`, which nodes have for containers without an image. Why it fails is its last word, too. */
+/**
+ * The `gantry-fetch` program, which nodes provide to containers without an image. On failure it also writes
+ * the error as the container's termination message.
+ */
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { systemClock } from '../../lib/clock.ts';
@@ -22,7 +25,7 @@ try {
   });
 } catch (error) {
   tell(messageOf(error));
-  // Only where a container has such a file.
+  // Write the termination message only if the container has a termination log file.
   await writeFile(lastWords, messageOf(error), { flag: 'r+' }).catch(() => {});
   process.exitCode = 1;
 }

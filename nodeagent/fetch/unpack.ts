@@ -1,4 +1,6 @@
-/** Unpacks what was fetched, where its name says that it is packed. Nothing gets out of the directory it is unpacked into. */
+/**
+ * Extracts downloaded archives, recognized by their file extension. No entry can escape the target directory.
+ */
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -14,7 +16,10 @@ export function isPacked(name: string): boolean {
   return tar.test(name) || zip.test(name) || packedFile.test(name);
 }
 
-/** `name`: by which it is known what it is. Throws an Error that says what is wrong with it. */
+/**
+ * Extracts the archive at `path`. The extension of `name` determines the format. Throws an Error that
+ * describes any failure.
+ */
 export async function unpack(
   path: string,
   name: string,

@@ -1,4 +1,7 @@
-/** What runs: the task's own words, with the variables that they name, over the image's. After the environment. */
+/**
+ * Sets the container's command line. The task's command and args override the image's, with `$(VAR)`
+ * references expanded. Must run after the environment hook.
+ */
 import { commandLine } from '../images/image-config.ts';
 import type { StartHook } from './hook.ts';
 import { variablesOf, withVariables } from './variable-references.ts';
@@ -10,5 +13,9 @@ export const argumentsHook: StartHook = async ({ container, imageConfig, spec })
   spec.args = commandLine({ command: written(command), args: written(args) }, imageConfig);
   return spec.args.length > 0
     ? undefined
-    : { reason: 'ContainerCannotRun', message: 'neither the task nor its image says what to run' };
+    : {
+        reason: 'ContainerCannotRun',
+        message:
+          'no command specified: set command or args on the container, or use an image that has an entrypoint',
+      };
 };

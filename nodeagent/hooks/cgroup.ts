@@ -1,4 +1,7 @@
-/** The task's own control group, between the node's and its containers', with the limits of the whole task. */
+/**
+ * Creates the task's cgroup, between the node's and the containers' cgroups, and applies the task-level
+ * limits.
+ */
 
 import type { NodeFacts } from '../node/node-facts.ts';
 import { wholeTaskLimits } from '../task/limits.ts';
@@ -14,7 +17,7 @@ export const cgroupHook: StartHook = async ({ node, record, spec }) => {
   return undefined;
 };
 
-/** Ends what still runs in the task's group and removes it. */
+/** Kills any processes left in the task's cgroup and removes the cgroup. */
 export async function removeTaskCgroup(node: NodeFacts, record: TaskRecord): Promise<void> {
   const path = taskCgroup(node, record);
   await node.cgroups?.killAll(path);

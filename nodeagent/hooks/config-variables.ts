@@ -1,4 +1,4 @@
-/** Variables whose values stand in ConfigMaps and Secrets. */
+/** Resolves environment variables whose values come from ConfigMaps and Secrets. */
 
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
@@ -8,7 +8,10 @@ import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
 type Configs = Pick<TaskVolumes, 'config'>;
 
-/** Of `envFrom`; keys that cannot name a variable are left out. Throws an Error with what is missing. */
+/**
+ * Returns the variables from `envFrom`, skipping keys that are not valid variable names. Throws an Error if a
+ * required object is missing.
+ */
 export async function variablesFrom(
   { envFrom = [] }: Container,
   configs: Configs,
@@ -24,7 +27,10 @@ export async function variablesFrom(
   return all;
 }
 
-/** Undefined when it refers to no object, or to an optional one that is not there. */
+/**
+ * Returns the value of a ConfigMap or Secret key reference. Undefined if the variable has no such reference,
+ * or an optional one is missing.
+ */
 export async function referredValue(
   { name, valueFrom }: EnvVariable,
   configs: Configs,
@@ -40,6 +46,7 @@ export async function referredValue(
 }
 
 function textOf(name: string, value: Buffer): string {
-  if (value.includes(0)) throw new Error(`the value for ${name} has a NUL byte, which no variable can hold`);
+  if (value.includes(0))
+    throw new Error(`the value of environment variable ${name} contains a NUL byte, which is not allowed`);
   return value.toString();
 }

@@ -1,4 +1,4 @@
-/** The cores the container runs on, where the node gives tasks cores of their own. */
+/** Sets the container's cpuset on nodes with the static CPU policy. */
 import type { StartHook } from './hook.ts';
 
 export const cpusHook: StartHook = async ({ node, record, container, containerRecord, spec }) => {
@@ -7,7 +7,7 @@ export const cpusHook: StartHook = async ({ node, record, container, containerRe
   if (cpus === undefined)
     return {
       reason: 'CpusTaken',
-      message: `the cores container ${container.name} wants for itself are not free on node ${node.name}`,
+      message: `not enough free CPUs on node ${node.name} to give container ${container.name} exclusive CPUs`,
     };
   spec.limits = { ...spec.limits, cpus };
   return undefined;

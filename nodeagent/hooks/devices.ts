@@ -1,4 +1,4 @@
-/** Devices of the node that the container was promised. */
+/** Assigns the requested devices to the container and adds their CDI edits to its spec. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { StartHook } from './hook.ts';
 
@@ -8,13 +8,13 @@ export const devicesHook: StartHook = async ({ node, record, container, containe
   if (!edits)
     return {
       reason: 'DevicesTaken',
-      message: `the devices that container ${container.name} asks for (${devicesOf(container)}) are in use, or no more, on node ${node.name}`,
+      message: `the devices that container ${container.name} requests (${devicesOf(container)}) are in use or no longer exist on node ${node.name}`,
     };
   if (edits.length > 0) spec.deviceEdits = edits;
   return undefined;
 };
 
-/** Their names, as the task has them. */
+/** Returns the names of the extended resources that the container requests, separated by commas. */
 function devicesOf({ resources: { limits = {}, requests = {} } }: Container): string {
   return Object.keys({ ...requests, ...limits })
     .filter((name) => name.includes('/'))

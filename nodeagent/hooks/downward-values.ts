@@ -1,4 +1,7 @@
-/** What a task is told of itself: the text of a field, of a map of them, or of a container's resource. Pure but for the node's size. */
+/**
+ * Resolves downward API values: task fields, label and annotation maps, and container resources. Pure, except
+ * that it reads the machine's CPU count.
+ */
 import { availableParallelism } from 'node:os';
 import type { FieldRef, ResourceFieldRef } from '../../api/kinds/tasks/task-downward.ts';
 import { formatBytes, parseQuantity } from '../../api/meta/quantity.ts';
@@ -9,7 +12,7 @@ import type { TaskRecord } from '../task/task-record.ts';
 export type ValueSource = Pick<TaskRecord, 'task' | 'address' | 'secondAddress'>;
 export type ValueNode = Pick<NodeFacts, 'name' | 'address' | 'secondAddress' | 'memoryBytes'>;
 
-/** A label or an annotation that is not there is empty. */
+/** Returns the value of a `fieldRef`. A missing label or annotation yields an empty string. */
 export function fieldValue({ fieldPath }: FieldRef, source: ValueSource, node: ValueNode): string {
   const { metadata, spec } = source.task;
   const podIPs = allAddresses(source.address === undefined ? node : source);
@@ -30,13 +33,16 @@ export function fieldValue({ fieldPath }: FieldRef, source: ValueSource, node: V
   return fields[fieldPath] ?? '';
 }
 
-/** As kubelet writes them: one `key="value"` per line, in the order of the keys. */
+/** Formats a map as the kubelet does: one `key="value"` per line, sorted by key. */
 function mapText(entries: Readonly<Record<string, string>> = {}): string {
   const lines = Object.entries(entries).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
   return lines.sort().join('\n');
 }
 
-/** In units of the divisor, rounded up. Throws an Error for a container that is not there. */
+/**
+ * Returns the value of a `resourceFieldRef` in units of the divisor, rounded up. Throws an Error if the
+ * container does not exist.
+ */
 export function resourceValue(
   { containerName, resource, divisor = '1' }: ResourceFieldRef,
   { task }: ValueSource,
@@ -53,7 +59,7 @@ export function resourceValue(
   return `${(parseQuantity(amount).nano + unit - 1n) / unit}`;
 }
 
-/** What a container without a limit may use. */
+/** Returns the node's capacity, which is the effective limit of a container that sets none. */
 function nodeAmount(kind: string, { memoryBytes }: ValueNode): string {
   if (kind === 'cpu') return `${availableParallelism()}`;
   return kind === 'memory' ? formatBytes(memoryBytes) : '0';

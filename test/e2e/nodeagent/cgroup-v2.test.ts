@@ -87,7 +87,7 @@ describe('containers on cgroup v2', () => {
   });
 
   it('get no cores of their own where the kernel cannot give them, and the agent says so', () => {
-    expect(seen.cpuPolicy).toContain('wants the cpuset controller');
+    expect(seen.cpuPolicy).toContain('requires the cpuset cgroup controller');
   });
 
   it('are killed at their limit of memory, and say so', () => {
