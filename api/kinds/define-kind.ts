@@ -1,7 +1,7 @@
 /**
- * What a kind is: names, schema, columns and strategy in one value. The schema is the single source of
- * the TypeScript type, validation, defaults, OpenAPI and `explain`; built-in and custom kinds are the
- * same to the server.
+ * A kind definition combines names, schema, table columns and strategy. The schema is the single source for
+ * the TypeScript type, validation, defaults, OpenAPI and `explain`. The API server treats built-in and custom
+ * kinds alike.
  */
 import type { TSchema } from 'typebox';
 import type { Cause } from '../meta/api-error.ts';
@@ -16,11 +16,14 @@ export interface Column<T> {
   format?: 'name';
   description: string;
   priority?: 0 | 1;
-  /** The cell; `date` columns give an RFC 3339 time and are shown as an age. `nowMs` is the server's time. */
+  /**
+   * Returns the cell value. `date` columns return an RFC 3339 time, shown as an age. `nowMs` is the server's
+   * current time.
+   */
   cell: (object: T, nowMs: number) => string | number | boolean | null | undefined;
 }
 
-/** As every table begins. */
+/** The first column of a table. */
 export const nameColumn: Column<{ metadata: ObjectMeta }> = {
   name: 'Name',
   type: 'string',
@@ -29,11 +32,11 @@ export const nameColumn: Column<{ metadata: ObjectMeta }> = {
   cell: ({ metadata }) => metadata.name,
 };
 
-/** As every table ends, but for what is wide. */
+/** The last column of a table, apart from those shown only with `-o wide`. */
 export const ageColumn: Column<{ metadata: ObjectMeta }> = {
   name: 'Age',
   type: 'date',
-  description: 'Since creation.',
+  description: 'The time since the object was created.',
   cell: ({ metadata }) => metadata.creationTimestamp,
 };
 
@@ -42,7 +45,7 @@ export interface ScaleSubresource<T> {
   statusReplicas: (object: T) => number;
   selector: (object: T) => string;
   withReplicas: (object: T, replicas: number) => T;
-  /** Why nobody can set the number of this one. */
+  /** Returns the reason why this object cannot be scaled, or undefined if it can. */
   refusal?: (object: T) => string | undefined;
 }
 
@@ -52,47 +55,58 @@ export interface Claim {
 }
 
 export interface Strategy<T> {
-  /** Name rule; default is a DNS-1123 subdomain. Returns what is wrong. */
+  /** Returns the validation error for a name, if any. By default names must be DNS-1123 subdomains. */
   nameError?: (name: string) => string | undefined;
   /**
-   * Defaults that depend on other fields, or on the object as it was (`old`, on updates); runs after the schema's
-   * defaults. Mutates the draft it is given.
+   * Sets defaults that depend on other fields or, on updates, on the previous object (`old`). Runs after the
+   * schema's defaults, and mutates `draft`.
    */
   applyDefaults?: (draft: T, old?: T) => void;
-  /** What a new object says of itself by the uid it has just been given. Mutates the draft it is given. */
+  /** Sets the fields of a new object that are derived from its newly assigned UID. Mutates `draft`. */
   identify?: (draft: T) => void;
-  /** Rules between fields. `old` is present on updates: immutability and legal transitions belong here. */
+  /**
+   * Validates rules that span fields. On updates `old` is set, for checking immutability and allowed
+   * transitions.
+   */
   validate?: (object: T, old?: T) => Cause[];
-  /** Of a valid object: what is probably not what was meant. It is stored all the same. */
+  /** Returns warnings about likely mistakes in a valid object. Warnings do not prevent the write. */
   warnings?: (object: T) => string[];
-  /** Status subresource writes only: legal phase transitions. */
+  /** Validates writes to the status subresource, such as phase transitions. */
   validateStatus?: (object: T, old: T) => Cause[];
-  /** Fields (beside metadata and status) that do not count as spec for `generation`. */
+  /** Top-level fields, besides metadata and status, whose changes do not increment `generation`. */
   fieldsOutsideGeneration?: readonly string[];
   /**
-   * Seconds a delete waits for somebody (the node agent) to stop what runs, before the object goes; 0 or
-   * undefined: it goes at once. The somebody ends it with a second delete, gracePeriodSeconds 0.
+   * Returns the seconds that a deletion waits for the node agent to stop the workload; with 0 or undefined
+   * the object is removed immediately. The agent completes the deletion with a second delete that has
+   * gracePeriodSeconds 0.
    */
   gracePeriodSeconds?: (object: T) => number;
-  /** What else a deletion that does not end at once shows on the object. Mutates the object it is given. */
+  /**
+   * Updates an object whose deletion has started but cannot finish immediately, for example to set its phase.
+   * Mutates `object`.
+   */
   beginDeletion?: (object: T) => void;
   /**
-   * What of the cluster the object alone has, such as an address: keys nobody else can hold while it exists,
-   * taken and given back in the transactions that write the object. `field` is where the object says so.
+   * Returns the cluster-wide resources, such as IP addresses, that the object holds exclusively. Their keys
+   * are acquired and released in the transaction that writes the object. `field` is the field that specifies
+   * the resource.
    */
   claims?: (object: T) => Claim[];
-  /** Objects of this kind go by themselves after so many seconds (events). */
+  /** The number of seconds after which objects of this kind expire. Used for events. */
   ttlSeconds?: number;
 }
 
 /**
- * A kind that is not stored itself (`viewOf` in its names): its objects are those of another kind, shown and
- * written in its own form, as two versions of one object are. Pure, and inverse to each other:
- * show(store(x)) is x, and store(show(y), y) is y.
+ * Converts between a kind that is not stored (it has `viewOf` in its names) and the stored kind behind it,
+ * like two versions of one object. The functions are pure and inverse: show(store(x)) is x, and
+ * store(show(y), y) is y.
  */
 export interface View {
   show: (stored: AnyObject) => AnyObject;
-  /** `before`: the stored object that is replaced, whose other fields are kept. */
+  /**
+   * Converts to the stored kind. Fields that the view lacks are copied from `before`, the stored object being
+   * replaced.
+   */
   store: (shown: AnyObject, before?: AnyObject) => AnyObject;
 }
 
@@ -100,32 +114,37 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   description: string;
   schema: TSchema;
   columns: readonly Column<T>[];
-  /** Fields a field selector may name, beside metadata.name and metadata.namespace. Must be strings or absent. */
+  /**
+   * The fields usable in field selectors, besides metadata.name and metadata.namespace. Values must be
+   * strings or undefined.
+   */
   selectableFields?: Readonly<Record<string, (object: T) => string | undefined>>;
-  /** What the terms of a field selector mean, where that is not what they say. */
+  /** Rewrites field selector requirements before they are matched, for example to resolve aliases. */
   readSelector?: (requirements: readonly FieldRequirement[]) => readonly FieldRequirement[];
-  /** Of a view. Its selectable fields are read from the stored objects. */
+  /** Set if this kind is a view of another. Its selectable fields are read from the stored objects. */
   view?: View;
   statusSubresource: boolean;
-  /** What can be done with it, where that is not everything: what is computed can only be read. */
+  /** The supported verbs, if not all. Computed kinds, for example, are read-only. */
   verbs?: readonly string[];
   scale?: ScaleSubresource<T>;
-  /** Custom kinds: the version its objects are stored in; absent: `version`. */
+  /** For custom kinds, the version in which objects are stored. Defaults to `version`. */
   storageVersion?: string;
-  /** Custom kinds: the webhook that converts between versions; absent: versions differ in apiVersion alone. */
+  /** For custom kinds, the conversion webhook. If unset, versions differ only in apiVersion. */
   conversion?: ConversionWebhook;
   /**
-   * Of a built-in kind that has versions as custom kinds have them, which differ in apiVersion alone: those beside
-   * `version`, the newest first. No CustomResourceDefinition is needed for it.
+   * Older versions that a built-in kind is also served in, newest first. They differ only in apiVersion and
+   * need no CustomResourceDefinition.
    */
   earlierVersions?: readonly string[];
   strategy: Strategy<T>;
 }
 
-/** Any kind, when it does not matter which: the server's view. */
+/** A kind definition with its object type erased, as the API server handles it. */
 export type AnyKind = KindDefinition<AnyObject>;
 
-/** Forgets which kind it is. Safe because a kind is only ever handed objects that its own schema let in. */
+/**
+ * Erases a kind's object type. This is safe because a kind only receives objects that passed its own schema.
+ */
 export function anyKind<T extends KubeObject>(kind: KindDefinition<T>): AnyKind {
   return kind as unknown as AnyKind;
 }

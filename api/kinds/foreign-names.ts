@@ -1,4 +1,7 @@
-/** What the kinds are called that only their own clients act upon; part of names.ts. */
+/**
+ * The names of the gateway, networking, storage, device, flow control, certificate and runtime class kinds;
+ * merged into names.ts.
+ */
 
 const networking = {
   group: 'networking.k8s.io',

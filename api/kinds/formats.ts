@@ -1,4 +1,4 @@
-/** The formats that text and numbers are checked by; any other format is a remark for people. */
+/** The string and number formats that schema validation enforces. Any other format is documentation only. */
 import { isIP, isIPv4, isIPv6 } from 'node:net';
 import { isQuantity } from '../meta/quantity.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The schema of a custom kind in the dialect of the built-in kinds: closed objects (what is not named is
- * pruned), ObjectMeta around the kind's own fields, JSON Schema's reading of bounds and nulls.
+ * Converts a CRD schema to the form that built-in kinds use: objects are closed (unknown fields are pruned),
+ * ObjectMeta is added, and bounds and nulls follow JSON Schema.
  */
 
 import { apiVersionOf, type KindNames } from '../names.ts';
@@ -27,14 +27,17 @@ function typeMeta(apiVersions?: string[], kinds?: string[]): Schema {
   return {
     apiVersion: {
       type: 'string',
-      description: 'APIVersion defines what the fields mean: group and version.',
+      description: 'The API group and version of this object.',
       ...(apiVersions ? { enum: apiVersions } : {}),
     },
-    kind: { type: 'string', description: 'What this object is.', ...(kinds ? { enum: kinds } : {}) },
+    kind: { type: 'string', description: 'The kind of this object.', ...(kinds ? { enum: kinds } : {}) },
   };
 }
 
-/** Custom kinds may say more about names, and nothing else of metadata. */
+/**
+ * Returns the ObjectMeta schema with the CRD's extra constraints, which may only apply to name and
+ * generateName.
+ */
 function metadataSchema(given: CustomSchema | undefined): Schema {
   const shape = objectMetaShape as unknown as { properties: Schema };
   if (!given?.properties) return shape;
@@ -45,7 +48,7 @@ function metadataSchema(given: CustomSchema | undefined): Schema {
   return { ...shape, properties: { ...shape.properties, ...Object.fromEntries(named) } };
 }
 
-/** A node of the outer schema: decides what is kept. */
+/** Converts a node of the structural schema, which determines what is pruned. */
 function structure(schema: CustomSchema): Schema {
   const { properties, additionalProperties, items, ...rest } = schema;
   const node: Schema = { ...condition(rest), ...(items ? { items: structure(items) } : {}) };
@@ -58,7 +61,7 @@ function structure(schema: CustomSchema): Schema {
   } else if (isObject && !open && additionalProperties !== true) node['additionalProperties'] = false;
   if (schema['x-kubernetes-embedded-resource'] === true) embed(node);
   if (schema['x-kubernetes-int-or-string'] === true) node['type'] = ['integer', 'string'];
-  // Whatever it is, it is kept as it is.
+  // An untyped field that preserves unknown fields accepts any value, including null.
   if (open && schema.type === undefined && !isObject) node['nullable'] = true;
   return node;
 }
@@ -67,7 +70,7 @@ function mapped(properties: Record<string, CustomSchema>, change: (member: Custo
   return Object.fromEntries(Object.entries(properties).map(([name, member]) => [name, change(member)]));
 }
 
-/** A whole object inside another. */
+/** Adds apiVersion, kind and metadata to the schema of an embedded resource. */
 function embed(node: Schema): void {
   node['properties'] = {
     ...typeMeta(),
@@ -79,7 +82,7 @@ function embed(node: Schema): void {
   ];
 }
 
-/** What values must satisfy, in the words of JSON Schema. */
+/** Converts OpenAPI value constraints to their JSON Schema equivalents. */
 function condition(schema: CustomSchema): Schema {
   const {
     exclusiveMinimum,
@@ -99,7 +102,7 @@ function condition(schema: CustomSchema): Schema {
     bound('minimum', minimum, exclusiveMinimum),
     bound('maximum', maximum, exclusiveMaximum),
   );
-  // The format `quantity` means more to the server than to the author of a custom kind.
+  // Drop the format `quantity`: the API server gives it a special meaning that a CRD author does not intend.
   if (format !== undefined && format !== 'quantity') node['format'] = format;
   if (nullable === true)
     Object.assign(node, { nullable }, schema.enum ? { enum: [...schema.enum, null] } : {});
@@ -113,7 +116,10 @@ function condition(schema: CustomSchema): Schema {
   return node;
 }
 
-/** `anyOf: [{type: integer}, {type: string}]` of an int-or-string, which says that itself. */
+/**
+ * Detects the `anyOf: [{type: integer}, {type: string}]` branches, which x-kubernetes-int-or-string makes
+ * redundant.
+ */
 function namesTypes({ type, anyOf = [] }: CustomSchema): boolean {
   return type !== undefined || (anyOf.length > 0 && anyOf.every(namesTypes));
 }

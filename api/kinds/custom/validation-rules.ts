@@ -1,9 +1,9 @@
 /**
- * `x-kubernetes-validations`: the CEL rules of a custom kind's schema, checked on objects that satisfy the
- * schema. A rule may look at its own field and what is inside (`self`), and on updates at what was there
- * before (`oldSelf`); in lists only the items of `x-kubernetes-list-type: map` have a before.
+ * Evaluates the CEL rules (`x-kubernetes-validations`) of a CRD on objects that have passed schema
+ * validation. A rule sees its field as `self` and, on updates, the previous value as `oldSelf`. List items
+ * have an `oldSelf` only in lists with `x-kubernetes-list-type: map`.
  *
- * Invariant: the rules of a schema together do at most `maxCost` steps on one object.
+ * Invariant: all rules of a schema together take at most `maxCost` steps per object.
  */
 
 import { messageOf } from '../../../lib/errors.ts';
@@ -13,7 +13,7 @@ import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';
 import { parseJsonPath } from './json-path.ts';
 
-/** A second or two on a slow machine. */
+/** The CEL cost budget per object: one or two seconds on a slow machine. */
 const maxCost = 10_000_000;
 const maxCauses = 50;
 const reasons = [
@@ -30,7 +30,7 @@ interface CompiledRule extends ValidationRule {
 
 type Compiled = ReadonlyMap<CustomSchema, CompiledRule[]>;
 
-/** What is wrong with the rules themselves; `path` is where the schema stands in the definition. */
+/** Validates the CEL rules of a schema. `path` is the schema's field path in the CRD. */
 export function ruleCauses(root: CustomSchema, path: string): Cause[] {
   const causes: Cause[] = [];
   visitSchemas(root, path, (schema, at) => {
@@ -66,7 +66,7 @@ function* problemsOf(
   if (rule.reason !== undefined && !reasons.some((reason) => reason === rule.reason))
     yield ['reason', `must be one of ${reasons.join(', ')}`];
   if (rule.fieldPath !== undefined && parseJsonPath(rule.fieldPath)?.plainNames === undefined)
-    yield ['fieldPath', 'must be a path of names, such as .spec.replicas'];
+    yield ['fieldPath', 'must be a JSON path of field names only, such as .spec.replicas'];
 }
 
 function firstLine(error: unknown): string {
@@ -99,7 +99,10 @@ function visitSchemas(schema: CustomSchema, path: string, visit: Visit): void {
     visitSchemas(schema.additionalProperties, `${path}.additionalProperties`, visit);
 }
 
-/** Gives what the rules say about a value and the one before it; undefined when the schema has no rules. */
+/**
+ * Compiles a schema's rules into a function that validates a value and its previous version. Returns
+ * undefined if there are no rules.
+ */
 export function ruleChecker(root: CustomSchema): ((value: unknown, old: unknown) => Cause[]) | undefined {
   const compiled = new Map<CustomSchema, CompiledRule[]>();
   visitSchemas(root, '', (schema) => {
@@ -169,7 +172,7 @@ function checkItems({ schema, old, path }: Place, items: unknown[], check: Check
   }
 }
 
-/** Tells the items of a map list apart. */
+/** Returns the key that identifies an item in a list of type `map`. */
 export function mapKey(item: unknown, keys: readonly string[]): string {
   const object = (item ?? {}) as Record<string, unknown>;
   return JSON.stringify(keys.map((key) => object[key] ?? null));
@@ -193,17 +196,19 @@ function checkRules(rules: readonly CompiledRule[], { schema, value, old, path }
   }
 }
 
-/** What to tell the user; undefined when the rule holds. */
+/** Evaluates a rule and returns its failure message, or undefined if it passes. */
 function failureOf(rule: CompiledRule, variables: Readonly<Record<string, unknown>>): string | undefined {
   try {
     if (rule.program.run(variables) === true) return undefined;
   } catch (error) {
-    return `rule ${JSON.stringify(rule.rule)} has no value: ${firstLine(error)}`;
+    return `rule ${JSON.stringify(rule.rule)} could not be evaluated: ${firstLine(error)}`;
   }
   return ruleMessage(rule, variables) ?? rule.message ?? `failed rule: ${rule.rule}`;
 }
 
-/** A message that cannot be made must not hide the failure it is about. */
+/**
+ * Evaluates `messageExpression`. Errors are ignored so that they do not hide the validation failure itself.
+ */
 function ruleMessage(
   { messageProgram }: CompiledRule,
   variables: Readonly<Record<string, unknown>>,
@@ -225,7 +230,7 @@ function reasonOf({ reason }: ValidationRule): Cause['reason'] {
   return reasons.find((known) => known === reason) ?? 'FieldValueInvalid';
 }
 
-/** The largest list or map in a value, and its longest text. */
+/** Returns the lengths of the longest list or map, and of the longest string, within a value. */
 export function sizeOf(root: unknown): ValueSize {
   const size = { members: 0, text: 0 };
   const pending = [root];

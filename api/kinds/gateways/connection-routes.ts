@@ -1,4 +1,7 @@
-/** TCPRoute and TLSRoute (gateway.networking.k8s.io/v1): which connections go to which Services, whatever is said on them. */
+/**
+ * TCPRoute and TLSRoute (gateway.networking.k8s.io/v1) route whole connections to Services, regardless of the
+ * application protocol.
+ */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -11,14 +14,14 @@ import {
   routeStatus,
 } from './reference-shapes.ts';
 
-const tcpDescription = 'Which services get the connections to a port.';
+const tcpDescription = 'A TCPRoute routes the TCP connections of a Gateway listener to Services.';
 
 const tcpRouteShape = objectShape(
   names.TCPRoute,
   {
     spec: closedObject(
       { ...commonRouteFields, rules: connectionRules },
-      { description: 'The ports, and who gets their connections.' },
+      { description: 'The Gateways to attach to, and the backends for their connections.' },
     ),
     status: routeStatus,
   },
@@ -37,14 +40,14 @@ export const tcpRouteKind = defineKind<TcpRoute>({
   strategy: { validate: ({ spec }) => parentCauses(spec.parentRefs) },
 });
 
-const tlsDescription = 'Which services get the TLS connections for which hosts.';
+const tlsDescription = 'A TLSRoute routes TLS connections to Services by host name (SNI).';
 
 const tlsRouteShape = objectShape(
   names.TLSRoute,
   {
     spec: closedObject(
       { ...commonRouteFields, hostnames: optional(hostnames), rules: connectionRules },
-      { description: 'The hosts, as clients name them when they connect, and who gets the connections.' },
+      { description: 'The SNI host names to match, and the backends for their connections.' },
     ),
     status: routeStatus,
   },

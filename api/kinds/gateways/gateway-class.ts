@@ -1,4 +1,7 @@
-/** GatewayClass (gateway.networking.k8s.io/v1): who serves the Gateways that name it. */
+/**
+ * GatewayClass (gateway.networking.k8s.io/v1): selects the controller that implements the Gateways of the
+ * class.
+ */
 import type { Static } from 'typebox';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
@@ -14,40 +17,42 @@ import {
   waiting,
 } from './reference-shapes.ts';
 
-const description = 'Who serves the Gateways that name this class.';
+const description = 'A GatewayClass selects the controller that implements the Gateways of the class.';
 
 const gatewayClassShape = objectShape(
   names.GatewayClass,
   {
     spec: closedObject(
       {
-        controllerName: domainPath('The controller that serves them. Cannot be changed.'),
+        controllerName: domainPath('The controller that manages Gateways of this class. Immutable.'),
         parametersRef: optional(
           closedObject(
             { group: group(), kind: kind(), name: objectName, namespace: optional(namespace) },
-            { description: 'An object with settings for the controller.' },
+            { description: 'A reference to an object with controller-specific configuration.' },
           ),
         ),
-        description: optional(text('What the class is for.', { maxLength: 64 })),
+        description: optional(text('A description of the class.', { maxLength: 64 })),
       },
-      { description: 'Who serves them, and how.' },
+      { description: 'The controller of the class and its parameters.' },
     ),
     status: withDefault(
       closedObject(
         {
           conditions: withDefault(
-            gatewayConditions('Accepted: whether the controller serves such Gateways.'),
+            gatewayConditions(
+              'The conditions of the class. Accepted reports whether the controller accepts it.',
+            ),
             waiting('Accepted').conditions,
           ),
           supportedFeatures: optional(
             list(
-              closedObject({ name: text('As the conformance tests of the Gateway API call it.') }),
-              'What the controller can do.',
+              closedObject({ name: text('The feature name, as used by the Gateway API conformance tests.') }),
+              'The Gateway API features that the controller supports.',
               { maxItems: 64, mapKeys: ['name'] },
             ),
           ),
         },
-        { description: 'What its controller says. Written by it.' },
+        { description: 'The observed state of the class. Set by its controller.' },
       ),
       {},
     ),
@@ -69,13 +74,13 @@ export const gatewayClassKind = defineKind<GatewayClass>({
     {
       name: 'Controller',
       type: 'string',
-      description: 'Who serves them.',
+      description: 'The controller that manages Gateways of this class.',
       cell: ({ spec }) => spec.controllerName,
     },
     {
       name: 'Accepted',
       type: 'string',
-      description: 'Whether the controller does.',
+      description: 'Whether the controller has accepted the class.',
       cell: ({ status }) => conditionOf(status.conditions, 'Accepted')?.status ?? '',
     },
     ageColumn,
@@ -83,7 +88,7 @@ export const gatewayClassKind = defineKind<GatewayClass>({
       name: 'Description',
       type: 'string',
       priority: 1,
-      description: 'What the class is for.',
+      description: 'A description of the class.',
       cell: ({ spec }) => spec.description ?? '',
     },
   ],

@@ -1,5 +1,8 @@
-/** What Gantry's own Gateways are known by. */
+/** The names that identify Gantry's built-in Gateway implementation. */
 
-/** What classes name that Gantry serves; and the one that every cluster has. */
+/**
+ * The controllerName of GatewayClasses that Gantry implements, and the name of the class that exists in every
+ * cluster.
+ */
 export const gatewayController = 'gantry.dev/gateway';
 export const ownGatewayClass = 'gantry';

@@ -1,4 +1,4 @@
-/** Gateway (gateway.networking.k8s.io/v1): an address with ports, on which routes are served. */
+/** Gateway (gateway.networking.k8s.io/v1): an address and a set of listeners that routes attach to. */
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
@@ -38,10 +38,10 @@ const routeKinds = (description: string) =>
 
 const listenerShape = closedObject(
   {
-    name: sectionName('Its name, by which routes name it.'),
-    hostname: optional({ ...hostname, description: 'Only requests for this host. Absent: for all.' }),
-    port: portNumber('Its port.'),
-    protocol: text('What clients speak: HTTP, HTTPS, TLS or TCP.', {
+    name: sectionName('The name of the listener, which routes refer to as sectionName.'),
+    hostname: optional({ ...hostname, description: 'The host name to match. If unset, all hosts match.' }),
+    port: portNumber('The port to listen on.'),
+    protocol: text('The protocol of the listener: HTTP, HTTPS, TLS or TCP.', {
       minLength: 1,
       maxLength: 255,
       pattern: '^([a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?|[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Za-z0-9]+)$',
@@ -52,30 +52,32 @@ const listenerShape = closedObject(
           mode: withDefault(
             oneOf(
               ['Terminate', 'Passthrough'],
-              'Terminate: the Gateway has the certificate. Passthrough: whoever gets the connection has.',
+              'With Terminate, the Gateway terminates TLS. With Passthrough, the backend does.',
             ),
             'Terminate',
           ),
           certificateRefs: optional(
             list(secretReference, 'Secrets of type kubernetes.io/tls.', { maxItems: 64 }),
           ),
-          options: optional(stringMap('Settings for the controller.')),
+          options: optional(stringMap('Controller-specific TLS options.')),
         },
-        { description: 'For the protocols HTTPS and TLS.' },
+        { description: 'The TLS configuration, for the HTTPS and TLS protocols.' },
       ),
     ),
     allowedRoutes: withDefault(
       closedObject(
         {
           namespaces: fromNamespaces(['All', 'Selector', 'Same'], 'Same'),
-          kinds: optional(routeKinds('Their kinds. Default: all that go with the protocol.')),
+          kinds: optional(
+            routeKinds('The route kinds that may attach. Defaults to all kinds that support the protocol.'),
+          ),
         },
-        { description: 'Which routes may name it.' },
+        { description: 'The routes that may attach to this listener.' },
       ),
       { namespaces: { from: 'Same' } },
     ),
   },
-  { description: 'A port, and for which host.' },
+  { description: 'A port, protocol and optional host name on which the Gateway accepts traffic.' },
 );
 
 const addressType = withDefault(
@@ -87,46 +89,58 @@ const specShape = closedObject(
   {
     gatewayClassName: {
       ...objectName,
-      description: 'Its GatewayClass: gantry is the one that every cluster has.',
+      description: 'The name of the GatewayClass. The class gantry exists in every cluster.',
     },
-    listeners: list(listenerShape, 'Its ports.', { minItems: 1, maxItems: 64, mapKeys: ['name'] }),
+    listeners: list(listenerShape, 'The ports and protocols on which the Gateway accepts traffic.', {
+      minItems: 1,
+      maxItems: 64,
+      mapKeys: ['name'],
+    }),
     addresses: optional(
       list(
         closedObject({
           type: addressType,
-          value: optional(text('The address. Absent: any.', { maxLength: 253 })),
+          value: optional(text('The requested address. If unset, one is assigned.', { maxLength: 253 })),
         }),
-        'The address it is to have. Default: any that is free.',
+        'The addresses requested for the Gateway. By default a free address is assigned.',
         { maxItems: 16 },
       ),
     ),
     infrastructure: optional(
       closedObject(
         {
-          labels: optional(stringMap('Of what is made for it.')),
-          annotations: optional(stringMap('The same.')),
+          labels: optional(stringMap('Labels for the resources created for the Gateway.')),
+          annotations: optional(stringMap('Annotations for the resources created for the Gateway.')),
           parametersRef: optional(
             closedObject(
               { group: group(), kind: kind(), name: objectName },
-              { description: 'An object with settings for the controller.' },
+              { description: 'A reference to an object with controller-specific configuration.' },
             ),
           ),
         },
-        { description: 'About what is made for it.' },
+        { description: 'Settings for the resources created for the Gateway.' },
       ),
     ),
-    allowedListeners: optional(kept('Kept for controllers that know ListenerSets.')),
-    tls: optional(kept('Kept for controllers that ask clients, or are asked by backends, for certificates.')),
-    defaultScope: optional(oneOf(['All', 'None'], 'Kept for controllers that know default Gateways.')),
+    allowedListeners: optional(kept('Stored for other controllers that support ListenerSets.')),
+    tls: optional(
+      kept(
+        'Stored for other controllers that support client certificates on frontend or backend connections.',
+      ),
+    ),
+    defaultScope: optional(
+      oneOf(['All', 'None'], 'Stored for other controllers that support default Gateways.'),
+    ),
   },
-  { description: 'Its ports, and who serves them.' },
+  { description: 'The class, listeners and addresses of the Gateway.' },
 );
 
 const listenerStatusShape = closedObject({
   name: sectionName('Name of the listener.'),
-  supportedKinds: withDefault(routeKinds('Kinds of routes that it serves.'), []),
-  attachedRoutes: count('How many routes it serves.'),
-  conditions: gatewayConditions('Accepted, Programmed, ResolvedRefs and Conflicted.'),
+  supportedKinds: withDefault(routeKinds('The route kinds that the listener supports.'), []),
+  attachedRoutes: count('The number of routes attached to the listener.'),
+  conditions: gatewayConditions(
+    'The conditions of the listener: Accepted, Programmed, ResolvedRefs and Conflicted.',
+  ),
 });
 
 const statusShape = closedObject(
@@ -134,25 +148,27 @@ const statusShape = closedObject(
     addresses: optional(
       list(
         closedObject({ type: addressType, value: text('The address.', { minLength: 1, maxLength: 253 }) }),
-        'Where it is.',
+        'The addresses assigned to the Gateway.',
         {
           maxItems: 16,
         },
       ),
     ),
     conditions: withDefault(
-      gatewayConditions('Accepted: whether it is right. Programmed: whether it is served.'),
+      gatewayConditions(
+        'Accepted reports whether the configuration is valid, and Programmed whether it is being served.',
+      ),
       waiting('Accepted', 'Programmed').conditions,
     ),
     listeners: optional(
-      list(listenerStatusShape, 'How each listener is doing.', { maxItems: 64, mapKeys: ['name'] }),
+      list(listenerStatusShape, 'The status of each listener.', { maxItems: 64, mapKeys: ['name'] }),
     ),
-    attachedListenerSets: optional(count('Kept for controllers that know ListenerSets.')),
+    attachedListenerSets: optional(count('Stored for other controllers that support ListenerSets.')),
   },
-  { description: 'What became of it. Written by its controller.' },
+  { description: 'The observed state of the Gateway. Set by its controller.' },
 );
 
-const description = 'An address with ports, on which routes are served.';
+const description = 'A Gateway is an address and a set of listeners that routes attach to.';
 
 const gatewayShape = objectShape(
   names.Gateway,
@@ -176,26 +192,31 @@ export const gatewayKind = defineKind<Gateway>({
     {
       name: 'Class',
       type: 'string',
-      description: 'Who serves it.',
+      description: 'The GatewayClass of the Gateway.',
       cell: ({ spec }) => spec.gatewayClassName,
     },
     {
       name: 'Address',
       type: 'string',
-      description: 'Where it is.',
+      description: 'The addresses assigned to the Gateway.',
       cell: ({ status }) => (status.addresses ?? []).map(({ value }) => value).join(','),
     },
     {
       name: 'Programmed',
       type: 'string',
-      description: 'Whether it is served.',
+      description: 'Whether the Gateway is serving its configuration.',
       cell: ({ status }) => conditionOf(status.conditions, 'Programmed')?.status ?? '',
     },
-    { name: 'Certificate', type: 'string', description: 'When the first ends.', cell: certificateCell },
+    {
+      name: 'Certificate',
+      type: 'string',
+      description: 'The earliest expiry of the TLS certificates.',
+      cell: certificateCell,
+    },
     {
       name: 'Backends',
       type: 'string',
-      description: 'How many services of its routes have a ready task.',
+      description: 'The number of backend Services that have a ready task.',
       cell: backendsCell,
     },
     ageColumn,

@@ -1,4 +1,7 @@
-/** Whether an object of the Gateway API may name another: in its own namespace, or by a ReferenceGrant where the other is. Pure. */
+/**
+ * Decides whether a Gateway API object may reference another: the target must be in the same namespace, or a
+ * ReferenceGrant in the target's namespace must allow it. Pure functions.
+ */
 import { names } from '../names.ts';
 import type { ReferenceGrant } from './reference-grant.ts';
 
@@ -32,7 +35,7 @@ export function mayName(
 
 type Names = Pick<import('./gateway.ts').Gateway, 'metadata' | 'spec'>;
 
-/** The Secrets with certificates that a Gateway names, and may name. */
+/** Returns the certificate Secrets (namespace/name) that a Gateway references and is allowed to use. */
 export function certificatesNamedBy({ metadata, spec }: Names, grants: readonly ReferenceGrant[]): string[] {
   const from = { kind: names.Gateway.kind, namespace: metadata.namespace ?? '' };
   return spec.listeners.flatMap(({ tls }) =>

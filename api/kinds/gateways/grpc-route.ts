@@ -1,4 +1,4 @@
-/** GRPCRoute (gateway.networking.k8s.io/v1): which calls of gRPC go to which Services. */
+/** GRPCRoute (gateway.networking.k8s.io/v1): routes gRPC calls to Services. */
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
@@ -22,41 +22,57 @@ const matchShape = closedObject(
     method: optional(
       closedObject(
         {
-          type: withDefault(oneOf(['Exact', 'RegularExpression'], 'How they are compared.'), 'Exact'),
-          service: optional(text('Name of the service, with its package.', { maxLength: 1024 })),
+          type: withDefault(
+            oneOf(['Exact', 'RegularExpression'], 'How to match the service and method names.'),
+            'Exact',
+          ),
+          service: optional(text('The gRPC service name, including its package.', { maxLength: 1024 })),
           method: optional(text('Name of the method.', { maxLength: 1024 })),
         },
-        { description: 'Which service, and which of its methods. Absent: all.' },
+        { description: 'The gRPC service and method to match. If unset, all calls match.' },
       ),
     ),
     headers: headerMatches('Metadata that the call must have.'),
   },
-  { description: 'Calls for which all of this is true.' },
+  { description: 'A call matches if it meets all of these conditions.' },
 );
 
 const ruleShape = closedObject(
   {
     name: optional(sectionName('Name of the rule.')),
     matches: optional(
-      list(matchShape, 'Which calls: those that one of these fits. Absent: all.', { maxItems: 64 }),
+      list(
+        matchShape,
+        'The rule applies to calls that satisfy any of these matches. If unset, it applies to all calls.',
+        { maxItems: 64 },
+      ),
     ),
     filters: optional(grpcFilters),
     backendRefs: optional(
       list(
         closedObject(
-          { ...backendFields, filters: optional({ ...grpcFilters, description: 'For what it alone gets.' }) },
-          { description: 'A Service. In another namespace, a ReferenceGrant there must allow it.' },
+          {
+            ...backendFields,
+            filters: optional({
+              ...grpcFilters,
+              description: 'Filters applied only to calls sent to this backend.',
+            }),
+          },
+          {
+            description:
+              'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
+          },
         ),
-        'Who gets the calls.',
+        'The backends that matching calls are sent to.',
         { maxItems: 16 },
       ),
     ),
     sessionPersistence,
   },
-  { description: 'Some of the calls, and what is done with them.' },
+  { description: 'A rule matches calls, applies filters and forwards the calls to backends.' },
 );
 
-const description = 'Which calls of gRPC go to which services.';
+const description = 'A GRPCRoute routes gRPC calls to Services.';
 
 const grpcRouteShape = objectShape(
   names.GRPCRoute,
@@ -66,9 +82,9 @@ const grpcRouteShape = objectShape(
         {
           ...commonRouteFields,
           hostnames: optional(hostnames),
-          rules: optional(list(ruleShape, 'What is done with which calls.', { maxItems: 16 })),
+          rules: optional(list(ruleShape, 'The routing rules.', { maxItems: 16 })),
         },
-        { description: 'The calls, and who gets them.' },
+        { description: 'The Gateways, host names and rules of the route.' },
       ),
       {},
     ),

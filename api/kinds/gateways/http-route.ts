@@ -1,4 +1,4 @@
-/** HTTPRoute (gateway.networking.k8s.io/v1): which requests go to which Services. */
+/** HTTPRoute (gateway.networking.k8s.io/v1): routes HTTP requests to Services. */
 import type { Static } from 'typebox';
 import { sumDurationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
@@ -35,13 +35,13 @@ const matchShape = closedObject(
           type: withDefault(
             oneOf(
               ['Exact', 'PathPrefix', 'RegularExpression'],
-              'Exact: the whole path. PathPrefix: its beginning, by whole parts between slashes.',
+              'How to match the path. Exact matches the whole path; PathPrefix matches whole leading path segments.',
             ),
             'PathPrefix',
           ),
-          value: withDefault(text('The path, or its beginning.', { maxLength: 1024 }), '/'),
+          value: withDefault(text('The path or path prefix to match.', { maxLength: 1024 }), '/'),
         },
-        { description: 'Which paths.' },
+        { description: 'The request path to match.' },
       ),
       anyPath,
     ),
@@ -49,57 +49,69 @@ const matchShape = closedObject(
     queryParams: optional(
       list(
         closedObject({
-          type: withDefault(oneOf(['Exact', 'RegularExpression'], 'How it is compared.'), 'Exact'),
-          name: headerName('Its name.'),
-          value: text('Its value.', { minLength: 1, maxLength: 1024 }),
+          type: withDefault(
+            oneOf(['Exact', 'RegularExpression'], 'How to match the value of the query parameter.'),
+            'Exact',
+          ),
+          name: headerName('The name of the query parameter.'),
+          value: text('The value to match.', { minLength: 1, maxLength: 1024 }),
         }),
-        'Parameters that the request must have.',
+        'Query parameters that the request must have.',
         { maxItems: 16, mapKeys: ['name'] },
       ),
     ),
-    method: optional(oneOf(methods, 'The method that it must have.')),
+    method: optional(oneOf(methods, 'The HTTP method to match.')),
   },
-  { description: 'Requests for which all of this is true.' },
+  { description: 'A request matches if it meets all of these conditions.' },
 );
 
 const ruleShape = closedObject(
   {
     name: optional(sectionName('Name of the rule.')),
     matches: withDefault(
-      list(matchShape, 'Which requests: those that one of these fits.', { maxItems: 64 }),
+      list(matchShape, 'The rule applies to requests that satisfy any of these matches.', { maxItems: 64 }),
       [{ path: anyPath }],
     ),
     filters: optional(httpFilters),
     backendRefs: optional(
       list(
         closedObject(
-          { ...backendFields, filters: optional({ ...httpFilters, description: 'For what it alone gets.' }) },
-          { description: 'A Service. In another namespace, a ReferenceGrant there must allow it.' },
+          {
+            ...backendFields,
+            filters: optional({
+              ...httpFilters,
+              description: 'Filters applied only to requests sent to this backend.',
+            }),
+          },
+          {
+            description:
+              'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
+          },
         ),
-        'Who gets the requests.',
+        'The backends that matching requests are sent to.',
         { maxItems: 16 },
       ),
     ),
     timeouts: optional(
       closedObject(
         {
-          request: optional(duration('How long the client waits for the answer; 0s: for ever.')),
-          backendRequest: optional(duration('How long the Service may take for it; 0s: for ever.')),
+          request: optional(duration('The timeout for responding to the client. 0s disables it.')),
+          backendRequest: optional(duration('The timeout for a request to the backend. 0s disables it.')),
         },
-        { description: 'How long requests may take.' },
+        { description: 'The timeouts for matching requests.' },
       ),
     ),
     retry: optional(
       kept(
-        'When a request is sent again: `attempts`, how often at most; `codes`, after which statuses; `backoff`.',
+        'The retry policy: the maximum number of `attempts`, the status `codes` to retry, and the `backoff`.',
       ),
     ),
     sessionPersistence,
   },
-  { description: 'Some of the requests, and what is done with them.' },
+  { description: 'A rule matches requests, applies filters and forwards the requests to backends.' },
 );
 
-const description = 'Which requests go to which services.';
+const description = 'An HTTPRoute routes HTTP requests to Services.';
 
 const httpRouteShape = objectShape(
   names.HTTPRoute,
@@ -109,11 +121,11 @@ const httpRouteShape = objectShape(
         {
           ...commonRouteFields,
           hostnames: optional(hostnames),
-          rules: withDefault(list(ruleShape, 'What is done with which requests.', { maxItems: 16 }), [
+          rules: withDefault(list(ruleShape, 'The routing rules.', { maxItems: 16 }), [
             { matches: [{ path: anyPath }] },
           ]),
         },
-        { description: 'The requests, and who gets them.' },
+        { description: 'The Gateways, host names and rules of the route.' },
       ),
       {},
     ),
@@ -129,7 +141,7 @@ export type HttpMatch = Static<typeof matchShape>;
 export const hostnamesColumn = {
   name: 'Hostnames',
   type: 'string' as const,
-  description: 'Hosts that it is for.',
+  description: 'The host names that the route matches.',
   cell: ({ spec }: { spec: { hostnames?: string[] } }) =>
     spec.hostnames ? JSON.stringify(spec.hostnames) : '',
 };

@@ -1,11 +1,15 @@
-/** ReferenceGrant (gateway.networking.k8s.io/v1): which objects of other namespaces may name objects of its own. */
+/**
+ * ReferenceGrant (gateway.networking.k8s.io/v1): allows objects in other namespaces to reference objects in
+ * the grant's namespace.
+ */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, list, objectShape, optional } from '../shapes.ts';
 import { group, kind, namespace, objectName } from './reference-shapes.ts';
 
-const description = 'Which objects of other namespaces may name which objects of this one.';
+const description =
+  'A ReferenceGrant allows objects in other namespaces to reference objects in this namespace.';
 
 const referenceGrantShape = objectShape(
   names.ReferenceGrant,
@@ -16,22 +20,25 @@ const referenceGrantShape = objectShape(
           closedObject({
             group: group(),
             kind: kind(),
-            namespace: { ...namespace, description: 'Their namespace.' },
+            namespace: { ...namespace, description: 'The namespace of the referencing objects.' },
           }),
-          'Who may.',
+          'The kinds and namespaces of the objects that may make references.',
           { minItems: 1, maxItems: 16 },
         ),
         to: list(
           closedObject({
             group: group(),
             kind: kind(),
-            name: optional({ ...objectName, description: 'Its name. Absent: all of the kind.' }),
+            name: optional({
+              ...objectName,
+              description: 'The name of the object. If unset, all objects of the kind may be referenced.',
+            }),
           }),
-          'What they may name.',
+          'The objects in this namespace that may be referenced.',
           { minItems: 1, maxItems: 16 },
         ),
       },
-      { description: 'Who may name what.' },
+      { description: 'The cross-namespace references to allow.' },
     ),
   },
   description,

@@ -1,4 +1,4 @@
-/** What fields of the Gateway API's kinds have in common: names of hosts, references to other objects, and what became of them. */
+/** Schemas shared by the Gateway API kinds: host names, object references and route status. */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -24,14 +24,14 @@ export const preciseHostname = text('Name of a host.', {
   maxLength: 253,
   pattern: `^${subdomain}$`,
 });
-export const hostname = text('Name of a host; *.example.com stands for all names that end so.', {
+export const hostname = text('A host name. A wildcard such as *.example.com matches all subdomains.', {
   minLength: 1,
   maxLength: 253,
   pattern: `^(\\*\\.)?${subdomain}$`,
 });
 export const hostnames = list(
   hostname,
-  'Which hosts it is for, of those of the listener. Absent: for all of them.',
+  "The host names to match, among those that the listener accepts. If unset, all of the listener's hosts match.",
   {
     maxItems: 1024,
   },
@@ -45,11 +45,14 @@ export const group = (description = 'API group of the object; "" is the core gro
 export const kind = (description = 'Kind of the object.') =>
   text(description, { minLength: 1, maxLength: 63, pattern: '^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$' });
 export const objectName = text('Name of the object.', { minLength: 1, maxLength: 253 });
-export const namespace = text('Its namespace. Default: that of the object which names it.', {
-  minLength: 1,
-  maxLength: 63,
-  pattern: `^${label}$`,
-});
+export const namespace = text(
+  'The namespace of the referenced object. Defaults to the namespace of the referencing object.',
+  {
+    minLength: 1,
+    maxLength: 63,
+    pattern: `^${label}$`,
+  },
+);
 export const domainPath = (description: string) =>
   text(description, {
     minLength: 1,
@@ -68,7 +71,8 @@ export const secretReference = closedObject(
     namespace: optional(namespace),
   },
   {
-    description: 'An object with a certificate. In another namespace, a ReferenceGrant there must allow it.',
+    description:
+      'A reference to a certificate. One in another namespace requires a ReferenceGrant in that namespace.',
   },
 );
 
@@ -77,15 +81,19 @@ const parentFields = {
   kind: withDefault(kind(), 'Gateway'),
   namespace: optional(namespace),
   name: objectName,
-  sectionName: optional(sectionName('Name of one listener. Absent: all that take the route.')),
-  port: optional(portNumber('Only listeners on this port.')),
+  sectionName: optional(
+    sectionName('The listener to attach to. If unset, the route attaches to all listeners that allow it.'),
+  ),
+  port: optional(portNumber('Restricts the route to listeners on this port.')),
 };
-const parentReference = closedObject(parentFields, { description: 'A Gateway that is to serve the route.' });
+const parentReference = closedObject(parentFields, { description: 'A Gateway that the route attaches to.' });
 export type ParentReference = Static<typeof parentReference>;
 
 export const commonRouteFields = {
-  parentRefs: optional(list(parentReference, 'The Gateways that are to serve it.', { maxItems: 32 })),
-  useDefaultGateways: optional(oneOf(['All', 'None'], 'Kept for controllers that know default Gateways.')),
+  parentRefs: optional(list(parentReference, 'The Gateways that the route attaches to.', { maxItems: 32 })),
+  useDefaultGateways: optional(
+    oneOf(['All', 'None'], 'Stored for other controllers that support default Gateways.'),
+  ),
 };
 
 export const backendObjectFields = {
@@ -98,36 +106,44 @@ export const backendObjectFields = {
 export const backendFields = {
   ...backendObjectFields,
   weight: withDefault(
-    count('Its share of the requests, beside the weights of the others; 0: none.', { maximum: 1_000_000 }),
+    count('The share of traffic for this backend, relative to the other weights. 0 sends no traffic.', {
+      maximum: 1_000_000,
+    }),
     1,
   ),
 };
 const backendReference = closedObject(backendFields, {
-  description: 'A Service. In another namespace, a ReferenceGrant there must allow it.',
+  description:
+    'A backend Service. A Service in another namespace requires a ReferenceGrant in that namespace.',
 });
 export type BackendReference = Static<typeof backendReference>;
 
-/** Rules of routes for whole connections. */
+/** The schema of the rules of TCPRoute and TLSRoute. */
 export const connectionRules = list(
   closedObject({
     name: optional(sectionName('Name of the rule.')),
-    backendRefs: list(backendReference, 'Who gets the connections.', { minItems: 1, maxItems: 16 }),
+    backendRefs: list(backendReference, 'The backends that connections are sent to.', {
+      minItems: 1,
+      maxItems: 16,
+    }),
   }),
-  'What is done with connections.',
+  'The routing rules.',
   { minItems: 1, maxItems: 16 },
 );
 
-export const sessionPersistence = optional(kept('Kept for controllers that know it; not supported here.'));
+export const sessionPersistence = optional(kept('Not supported by Gantry; stored for other controllers.'));
 
 export const gatewayConditions = (description: string) =>
   ({ ...conditionsShape, maxItems: 8, description }) as typeof conditionsShape;
 
 const parentStatus = closedObject({
-  parentRef: closedObject(parentFields, { description: 'Of which of parentRefs it speaks.' }),
-  controllerName: domainPath('Who says so.'),
+  parentRef: closedObject(parentFields, {
+    description: 'The entry of spec.parentRefs that this status describes.',
+  }),
+  controllerName: domainPath('The controller that wrote this status.'),
   conditions: optional(
     gatewayConditions(
-      'Accepted: whether it is served there. ResolvedRefs: whether all that it names is there.',
+      'Accepted reports whether the Gateway serves the route, and ResolvedRefs whether all its references resolve.',
     ),
   ),
 });
@@ -136,9 +152,12 @@ export type ParentStatus = Static<typeof parentStatus>;
 export const routeStatus = withDefault(
   closedObject(
     {
-      parents: withDefault(list(parentStatus, 'One for each Gateway and controller.', { maxItems: 32 }), []),
+      parents: withDefault(
+        list(parentStatus, 'The status of the route for each Gateway and controller.', { maxItems: 32 }),
+        [],
+      ),
     },
-    { description: 'What became of it. Written by the controllers of its Gateways.' },
+    { description: 'The observed state of the route. Set by the controllers of its Gateways.' },
   ),
   { parents: [] },
 );
@@ -148,17 +167,23 @@ export const fromNamespaces = <const W extends readonly string[]>(words: W, usua
     closedObject(
       {
         from: withDefault(
-          oneOf(words, 'Same: that of the Gateway. Selector: those whose labels fit.'),
+          oneOf(
+            words,
+            "Same allows routes in the Gateway's namespace, Selector in namespaces that match the selector, and All in any.",
+          ),
           usual,
         ),
         selector: optional(labelSelectorShape),
       },
-      { description: 'In which namespaces they may be.' },
+      { description: 'The namespaces from which routes may attach.' },
     ),
     { from: usual },
   );
 
-/** Of a kind that has waited for nobody yet, as its published definition has it. */
+/**
+ * Returns the initial Pending conditions that the upstream CRDs set before a controller has reconciled the
+ * object.
+ */
 export const waiting = (...types: string[]) => ({
   conditions: types.map((type) => ({
     type,
@@ -169,7 +194,7 @@ export const waiting = (...types: string[]) => ({
   })),
 });
 
-/** Each of several references to one parent names another part of it. */
+/** Checks that multiple references to the same parent each specify a different sectionName or port. */
 export function parentCauses(parents: readonly ParentReference[] = []): Cause[] {
   const keyOf = ({ group: of, kind: what, namespace: space = '', name }: ParentReference): string =>
     [of, what, space, name].join('/');
@@ -200,7 +225,7 @@ export function parentCauses(parents: readonly ParentReference[] = []): Cause[] 
     .slice(0, 1);
 }
 
-/** Names of rules are unique where they have one. */
+/** Checks that rule names, where set, are unique. */
 export function ruleNameCauses(rules: readonly { name?: string | undefined }[]): Cause[] {
   const given = rules.flatMap(({ name }) => name ?? []);
   return new Set(given).size === given.length

@@ -1,4 +1,4 @@
-/** What routes do with requests and answers on their way: the filters of HTTPRoute, of which GRPCRoute has some. */
+/** The filters of HTTPRoute, which modify requests and responses. GRPCRoute supports a subset. */
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
@@ -28,8 +28,8 @@ export const headerName = (description: string) =>
   text(description, { minLength: 1, maxLength: 256, pattern: "^[A-Za-z0-9!#$%&'*+\\-.^_\\x60|~]+$" });
 
 const headerFields = {
-  name: headerName('Its name, in any case.'),
-  value: text('Its value.', { minLength: 1, maxLength: 4096, pattern: '^[!-~]+([\\t ]?[!-~]+)*$' }),
+  name: headerName('The header name, which is case-insensitive.'),
+  value: text('The header value.', { minLength: 1, maxLength: 4096, pattern: '^[!-~]+([\\t ]?[!-~]+)*$' }),
 };
 const headers = (description: string) =>
   optional(list(closedObject(headerFields), description, { maxItems: 16, mapKeys: ['name'] }));
@@ -37,9 +37,9 @@ const headers = (description: string) =>
 const headerModifier = optional(
   closedObject(
     {
-      set: headers('Headers to have this value alone.'),
-      add: headers('Headers to have this value, too.'),
-      remove: optional(list(text('Name of a header.'), 'Headers to take away.', { maxItems: 16 })),
+      set: headers('Headers to set, replacing any existing values.'),
+      add: headers('Headers to add, keeping any existing values.'),
+      remove: optional(list(text('Name of a header.'), 'Headers to remove.', { maxItems: 16 })),
     },
     { description: 'Changes headers.' },
   ),
@@ -51,10 +51,10 @@ const pathModifier = optional(
     {
       type: oneOf(
         ['ReplaceFullPath', 'ReplacePrefixMatch'],
-        'What is replaced: all of the path, or what has matched.',
+        'Whether to replace the whole path or only the matched prefix.',
       ),
       replaceFullPath: optional(text('The new path.', { maxLength: 1024 })),
-      replacePrefixMatch: optional(text('The new beginning.', { maxLength: 1024 })),
+      replacePrefixMatch: optional(text('The replacement for the matched prefix.', { maxLength: 1024 })),
     },
     { description: 'Changes the path.' },
   ),
@@ -62,7 +62,7 @@ const pathModifier = optional(
 export type PathModifier = NonNullable<Static<typeof pathModifier>>;
 
 const texts = (description: string, maxItems = 64) =>
-  optional(list(text('One of them.'), description, { maxItems }));
+  optional(list(text('A value in the list.'), description, { maxItems }));
 
 const headerFilters = {
   requestHeaderModifier: headerModifier,
@@ -70,25 +70,30 @@ const headerFilters = {
   requestMirror: optional(
     closedObject(
       {
-        backendRef: closedObject(backendObjectFields, { description: 'Who gets the copies.' }),
-        percent: optional(count('How many of a hundred requests.', { maximum: 100 })),
+        backendRef: closedObject(backendObjectFields, {
+          description: 'The backend that receives the mirrored requests.',
+        }),
+        percent: optional(count('The percentage of requests to mirror.', { maximum: 100 })),
         fraction: optional(
           closedObject(
             {
-              numerator: count('So many…'),
-              denominator: withDefault(count('… of so many.', { minimum: 1 }), 100),
+              numerator: count('The numerator of the fraction of requests to mirror.'),
+              denominator: withDefault(
+                count('The denominator of the fraction of requests to mirror.', { minimum: 1 }),
+                100,
+              ),
             },
-            { description: 'How many requests.' },
+            { description: 'The fraction of requests to mirror.' },
           ),
         ),
       },
-      { description: 'Sends copies of requests to another Service, whose answers nobody gets.' },
+      { description: 'Mirrors requests to another Service and discards its responses.' },
     ),
   ),
   extensionRef: optional(
     closedObject(
       { group: group(), kind: kind(), name: objectName },
-      { description: 'A filter of a controller.' },
+      { description: 'A reference to a controller-specific filter.' },
     ),
   ),
 };
@@ -106,46 +111,62 @@ export const httpFilters = list(
         'CORS',
         'ExternalAuth',
       ],
-      'Which of the other fields says what is done.',
+      'The type of the filter. The field of the same name holds its configuration.',
     ),
     ...headerFilters,
     requestRedirect: optional(
       closedObject(
         {
-          scheme: optional(oneOf(['http', 'https'], 'Default: that of the request.')),
+          scheme: optional(
+            oneOf(['http', 'https'], 'The scheme to redirect to. Defaults to the scheme of the request.'),
+          ),
           hostname: optional(preciseHostname),
           path: pathModifier,
-          port: optional(portNumber('Default: that of the scheme, or else of the listener.')),
+          port: optional(
+            portNumber(
+              "The port to redirect to. Defaults to the scheme's standard port if scheme is set, otherwise to the listener's port.",
+            ),
+          ),
           statusCode: withDefault(
-            count('Status of the answer: 301, 302, 303, 307 or 308.', { minimum: 301, maximum: 308 }),
+            count('The status code of the redirect: 301, 302, 303, 307 or 308.', {
+              minimum: 301,
+              maximum: 308,
+            }),
             302,
           ),
         },
-        { description: 'Sends the client elsewhere.' },
+        { description: 'Responds with an HTTP redirect.' },
       ),
     ),
     urlRewrite: optional(
       closedObject(
         { hostname: optional(preciseHostname), path: pathModifier },
-        { description: 'Changes which host and path the Service is asked for.' },
+        { description: 'Rewrites the host and path of the request before it is forwarded.' },
       ),
     ),
     cors: optional(
       closedObject(
         {
-          allowOrigins: texts('Pages of which origins may ask: https://*.example.com, or * for all.'),
-          allowCredentials: optional(flag('Whether with cookies.')),
-          allowMethods: texts('By which methods; * for all.', 9),
-          allowHeaders: texts('With which headers; * for all.'),
-          exposeHeaders: texts('Which headers of the answer they see.'),
-          maxAge: withDefault(count('For how many seconds browsers may remember it.', { minimum: 1 }), 5),
+          allowOrigins: texts(
+            'The origins allowed to make requests, such as https://*.example.com, or * for all.',
+          ),
+          allowCredentials: optional(
+            flag('Whether cross-origin requests may include credentials such as cookies.'),
+          ),
+          allowMethods: texts('The allowed HTTP methods, or * for all.', 9),
+          allowHeaders: texts('The allowed request headers, or * for all.'),
+          exposeHeaders: texts('The response headers exposed to scripts.'),
+          maxAge: withDefault(
+            count('The number of seconds that browsers may cache a preflight response.', { minimum: 1 }),
+            5,
+          ),
         },
-        { description: 'Tells browsers which pages of others may ask.' },
+        { description: 'Configures cross-origin resource sharing (CORS).' },
       ),
     ),
-    externalAuth: optional(kept('Kept for controllers that ask others whether a request is allowed.')),
+    externalAuth: optional(kept('Stored for other controllers that support external authorization.')),
   }),
-  'What is done with requests and answers on their way.',
+  'Filters that modify requests and responses.',
   { maxItems: 16 },
 );
 export type HttpFilter = Static<typeof httpFilters>[number];
@@ -154,11 +175,11 @@ export const grpcFilters = list(
   closedObject({
     type: oneOf(
       ['RequestHeaderModifier', 'ResponseHeaderModifier', 'RequestMirror', 'ExtensionRef'],
-      'Which of the other fields says what is done.',
+      'The type of the filter. The field of the same name holds its configuration.',
     ),
     ...headerFilters,
   }),
-  'What is done with requests and answers on their way.',
+  'Filters that modify requests and responses.',
   { maxItems: 16 },
 );
 
@@ -166,7 +187,7 @@ export const headerMatches = (description: string) =>
   optional(
     list(
       closedObject({
-        type: withDefault(oneOf(['Exact', 'RegularExpression'], 'How it is compared.'), 'Exact'),
+        type: withDefault(oneOf(['Exact', 'RegularExpression'], 'How to match the header value.'), 'Exact'),
         ...headerFields,
       }),
       description,
@@ -183,7 +204,7 @@ const once = [
   'ExternalAuth',
 ];
 
-/** `field` is where the list stands. */
+/** Validates a list of filters. `field` is the path of the list. */
 export function filterCauses(filters: readonly Partial<HttpFilter>[] = [], field: string): Cause[] {
   const types = filters.map(({ type }) => type);
   const repeated = once.find((type) => types.filter((each) => each === type).length > 1);
@@ -240,10 +261,10 @@ function pathModifierCauses(modifier: PathModifier | undefined, field: string): 
     ...(own === undefined
       ? [requiredValue(`${field}.${name}`, `must be specified when type is set to '${type}'`)]
       : []),
-    ...causeIf(field, other !== undefined && `must say ${name} alone when type is '${type}'`),
+    ...causeIf(field, other !== undefined && `must specify only ${name} when type is '${type}'`),
   ];
 }
 
-/** What a filter does to the beginning of a path that has matched. */
+/** Reports whether a redirect or rewrite filter replaces the matched path prefix. */
 export const replacesPrefix = ({ requestRedirect, urlRewrite }: Partial<HttpFilter>): boolean =>
   [requestRedirect, urlRewrite].some((each) => each?.path?.type === 'ReplacePrefixMatch');

@@ -1,4 +1,6 @@
-/** Event (core/v1): something that happened to an object, for people. Kept for an hour. */
+/**
+ * Event (core/v1): a human-readable report of something that happened to an object. Retained for one hour.
+ */
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import type { FieldRequirement } from '../../meta/field-selector.ts';
@@ -17,25 +19,25 @@ import {
 const nullableTime = (description: string) =>
   Type.Unsafe<string>({ anyOf: [{ type: 'string' }, { type: 'null' }], description });
 
-/** In the words of core/v1. */
+/** The fields of an event, under their core/v1 names. */
 export const eventFields = {
   involvedObject: withDefault(objectReferenceShape, {}),
   related: optional(objectReferenceShape),
-  reason: optional(text('One CamelCase word.')),
-  message: optional(text('For people.', { maxLength: 65_536 })),
+  reason: optional(text('The reason for the event, as one CamelCase word.')),
+  message: optional(text('A human-readable description of the event.', { maxLength: 65_536 })),
   type: optional(text('Normal or Warning.')),
   source: optional(closedObject({ component: optional(Type.String()), host: optional(Type.String()) })),
-  count: optional(count('How often it happened.')),
-  firstTimestamp: optional(nullableTime('When first.')),
-  lastTimestamp: optional(nullableTime('When last.')),
-  eventTime: optional(nullableTime('When; microseconds.')),
+  count: optional(count('The number of times that the event has occurred.')),
+  firstTimestamp: optional(nullableTime('When the event first occurred.')),
+  lastTimestamp: optional(nullableTime('When the event last occurred.')),
+  eventTime: optional(nullableTime('When the event occurred, with microsecond precision.')),
   reportingComponent: optional(Type.String()),
   reportingInstance: optional(Type.String()),
   action: optional(Type.String()),
   series: optional(
     closedObject({
       count: optional(Type.Integer()),
-      lastObservedTime: optional(nullableTime('When last.')),
+      lastObservedTime: optional(nullableTime('When the last event of the series occurred.')),
     }),
   ),
 };
@@ -62,7 +64,7 @@ export const eventKind = defineKind<Event>({
     'involvedObject.fieldPath': ({ involvedObject }) => involvedObject.fieldPath,
     reason: ({ reason }) => reason,
     type: ({ type }) => type,
-    // Those of events.k8s.io have no source.
+    // Events created through events.k8s.io have no `source`.
     source: ({ source, reportingComponent }) => source?.component || reportingComponent,
     reportingComponent: ({ reportingComponent }) => reportingComponent,
   },
@@ -70,15 +72,20 @@ export const eventKind = defineKind<Event>({
     {
       name: 'Last Seen',
       type: 'date',
-      description: 'When last.',
+      description: 'When the event last occurred.',
       cell: ({ lastTimestamp, metadata }) => lastTimestamp ?? metadata.creationTimestamp,
     },
     { name: 'Type', type: 'string', description: 'Normal or Warning.', cell: ({ type }) => type },
-    { name: 'Reason', type: 'string', description: 'One word.', cell: ({ reason }) => reason },
+    {
+      name: 'Reason',
+      type: 'string',
+      description: 'The reason for the event.',
+      cell: ({ reason }) => reason,
+    },
     {
       name: 'Object',
       type: 'string',
-      description: 'What it happened to.',
+      description: 'The object that the event is about.',
       cell: ({ involvedObject: { kind = '', name = '' } }) => `${kind.toLowerCase()}/${name}`,
     },
     {
@@ -91,21 +98,21 @@ export const eventKind = defineKind<Event>({
       name: 'Source',
       type: 'string',
       priority: 1,
-      description: 'Who says so.',
+      description: 'The component that reported the event.',
       cell: ({ source }) => [source?.component, source?.host].filter(Boolean).join(', '),
     },
     {
       name: 'First Seen',
       type: 'date',
       priority: 1,
-      description: 'When first.',
+      description: 'When the event first occurred.',
       cell: ({ firstTimestamp }) => firstTimestamp,
     },
     {
       name: 'Count',
       type: 'integer',
       priority: 1,
-      description: 'How often.',
+      description: 'The number of times that the event has occurred.',
       cell: (event) => event.count ?? 1,
     },
     { ...nameColumn, priority: 1 },
@@ -113,7 +120,7 @@ export const eventKind = defineKind<Event>({
   readSelector: (requirements) => aboutStored(requirements, 'involvedObject'),
   strategy: {
     ttlSeconds: 3600,
-    // Nobody follows an event from one state to the next.
+    // Events do not need `generation`, because no controller reconciles their changes.
     fieldsOutsideGeneration: Object.keys(eventFields),
     applyDefaults: (event) => {
       event.involvedObject = storedReference(event.involvedObject);
@@ -122,8 +129,8 @@ export const eventKind = defineKind<Event>({
 });
 
 /**
- * Whoever asks for the events of a Pod means those of the task, and by `kubelet` the agent of a node. `reference`: the field
- * that says what an event is about.
+ * Translates an event field selector to stored names: Pod becomes Task, and the source `kubelet` becomes the
+ * node agent. `reference` is the field that identifies the event's object.
  */
 export function aboutStored(
   requirements: readonly FieldRequirement[],

@@ -1,56 +1,64 @@
-/** One thing that happened in the cluster, as its journal keeps it for weeks: `gantry timeline` shows them. */
+/** An entry in the cluster journal, which is retained for weeks and shown by `gantry timeline`. */
 export interface JournalEntry {
-  /** RFC 3339. */
+  /** The time of the entry, in RFC 3339 format. */
   time: string;
-  /** What it happened to. */
+  /** The kind of the affected object. */
   kind: string;
-  /** Absent: of the whole cluster. */
+  /** Unset for cluster-scoped objects. */
   namespace?: string;
   name: string;
   uid?: string;
-  /** One CamelCase word: the reason of an event; Created, Changed or Deleted; Ended of a task. */
+  /**
+   * The entry type, as one CamelCase word: an event's reason; Created, Changed or Deleted; or Ended for a
+   * task.
+   */
   what: string;
   message?: string;
   isWarning?: true;
-  /** Who changed it, and with which program. */
+  /** The user who made the change, and the client program used. */
   user?: string;
   program?: string;
-  /** Of a task: where it was, of which job it was, and since when. */
+  /** For a task: its node, its job and its start time. */
   node?: string;
   job?: string;
   startTime?: string;
-  /** Those that have run. */
+  /** The names of the task's containers that ran. */
   containers?: string[];
   queue?: string;
-  /** Milli-CPU and bytes: what was set aside for it, and what it used most of the time. */
+  /** The task's reserved resources and typical usage, in millicores and bytes. */
   reserved?: { cpu: number; memory: number };
   used?: { cpu: number; memory: number };
 }
 
-/** `web-0-0` is a task of the job `web`: events of tasks name no job. */
+/**
+ * Matches a task to a job by name (`web-0-0` belongs to `web`), because task events do not record the job.
+ */
 function isTaskOf(task: string, job: string): boolean {
   return task.startsWith(`${job}-`) && /^\d+(-\d+)?$/.test(task.slice(job.length + 1));
 }
 
-/** Whether it happened to this object, to a task of this job, or on this node. */
+/** Reports whether the entry concerns the given object, including the tasks of a job or on a node. */
 export function isAbout(entry: JournalEntry, { kind, name }: Pick<JournalEntry, 'kind' | 'name'>): boolean {
   if (entry.kind === kind) return entry.name === name;
   if (kind === 'Node') return entry.node === name;
   return entry.job === name || (entry.kind === 'Task' && isTaskOf(entry.name, name));
 }
 
-/** Not what each of thousands of tasks and nodes does while all is well. */
+/**
+ * Reports whether an entry is worth highlighting. Routine task entries and node creations are not, since
+ * there can be thousands.
+ */
 export function isNotable({ kind, what, isWarning }: JournalEntry): boolean {
   return isWarning === true || !(kind === 'Task' || (kind === 'Node' && what === 'Created'));
 }
 
-/** The same for the dashboard. */
+/** A journal entry in the form that the dashboard displays. */
 export type Happening = Pick<
   JournalEntry,
   'time' | 'kind' | 'namespace' | 'name' | 'what' | 'user' | 'isWarning'
 > & {
-  /** As `gantry timeline` says it: what was changed and by whom, or what is known of it. */
+  /** The description that `gantry timeline` prints: what changed and who changed it, or other details. */
   details: string;
-  /** Of a task that is over: what its log is found by. */
+  /** For a terminated task, the identifiers needed to find its logs. */
   ended?: { uid: string; node: string; containers: string[] };
 };

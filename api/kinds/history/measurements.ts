@@ -1,10 +1,16 @@
-/** What was measured over the last day, as `GET /measurements` answers: the API server keeps it, `gantry top --from` and the dashboard show it. */
+/**
+ * The response of `GET /measurements`: the last day of resource metrics, which the API server retains and
+ * `gantry top --from` and the dashboard display.
+ */
 
-/** What there are measurements of. */
+/** The scopes for which metrics are recorded. */
 export const measuredThings = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
 export type MeasuredThing = (typeof measuredThings)[number];
 
-/** CPU in thousandths of a core, memory in bytes. `Least` and `Most` are those of a step, which the plain name is the mean of. */
+/**
+ * A metric name. CPU is in millicores and memory in bytes. The plain name is the mean over a time step,
+ * `Least` and `Most` are its minimum and maximum, and `Room` is capacity.
+ */
 export type Measure =
   | `${'cpu' | 'memory'}${'' | 'Least' | 'Most' | 'Requests' | 'Limits' | 'Room'}`
   | 'pending'
@@ -14,16 +20,19 @@ export type Measure =
   | 'unknown';
 
 export interface MeasuredSeries {
-  /** Of jobs and tasks. */
+  /** Set for jobs and tasks. */
   namespace?: string;
   name: string;
-  /** A value for each of the times; null where nothing was measured. */
+  /** One value for each entry of `times`; null where there is no sample. */
   values: Partial<Record<Measure, (number | null)[]>>;
 }
 
 export interface Measurements {
   of: MeasuredThing;
-  /** Ends of the steps, in milliseconds since 1970: minutes apart in the last hours, ten minutes before. */
+  /**
+   * The end of each time step, in Unix milliseconds. Steps are one minute long for recent hours, and ten
+   * minutes for older data.
+   */
   times: number[];
   series: MeasuredSeries[];
 }

@@ -168,7 +168,7 @@ describe('a rule', () => {
     ],
     [
       { rule: 'true', fieldPath: '.a[0]' },
-      `${at}.fieldPath: must be a path of names, such as .spec.replicas`,
+      `${at}.fieldPath: must be a JSON path of field names only, such as .spec.replicas`,
     ],
   ];
   it.each(bad)('is refused when it is %j', (rule, problem) => {

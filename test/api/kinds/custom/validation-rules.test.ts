@@ -139,7 +139,9 @@ describe('rules', () => {
   });
 
   it('that have no value are broken, with the reason', () => {
-    expect(check({ rule: 'self.n > 1' }, {})).toEqual([': rule "self.n > 1" has no value: No such key: n']);
+    expect(check({ rule: 'self.n > 1' }, {})).toEqual([
+      ': rule "self.n > 1" could not be evaluated: No such key: n',
+    ]);
   });
 
   it('fall back on their message when its expression has no value', () => {
