@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
- * `gantry`: the process itself. The only file of the CLI that touches `process`; everything else is handed what
- * it needs. Ends with the command's exit code, silently when the reader of a pipe has gone.
+ * The `gantry` entry point. This is the only CLI file that uses `process`; all others receive their
+ * dependencies as parameters. Exits with the command's exit code, or silently if standard output is a closed
+ * pipe.
  */
 import { setMaxListeners } from 'node:events';
 import { systemClock } from '../lib/clock.ts';
@@ -19,12 +20,12 @@ stdout.on('error', (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
-/** What a command may take to say how far it was, when it is interrupted. */
+/** How long an interrupted command has to report its progress before the process exits. */
 let lastWordsMs = 500;
 const interrupted = new AbortController();
-// Many requests at once listen to it.
+// Many concurrent requests listen to this signal, so lift the listener limit.
 setMaxListeners(0, interrupted.signal);
-// The second Ctrl-C ends the process whatever it does.
+// The handler runs only once, so a second Ctrl-C terminates the process immediately.
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => {
     interrupted.abort();
@@ -49,7 +50,7 @@ const code = await runProgram(commandTable, argv.slice(2), {
   },
   connect: openSession,
 });
-// A pipe may still have to take some of it.
+// Flush standard output, which may still be buffered if it is a pipe.
 await new Promise((resolve) => stdout.write('', resolve));
-// Kept-alive connections would hold the process for seconds.
+// Exit explicitly, because keep-alive connections would keep the process running for seconds.
 process.exit(interrupted.signal.aborted && code === exitCodes.ok ? exitCodes.interrupted : code);

@@ -1,6 +1,7 @@
 /**
- * The tokens of a person for one provider, in a file that only they can read. Whoever runs several commands at once renews
- * them once: many providers take a refresh token back when it has been used.
+ * Caches a user's tokens for one OpenID Connect provider in a file that only that user can read. Concurrent
+ * commands refresh the tokens only once, because many providers invalidate a refresh token after its first
+ * use.
  */
 import { createHash } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
@@ -10,7 +11,7 @@ import { withFileLock } from '../../client/access/file-lock.ts';
 import type { Provider, Tokens } from '../../client/access/provider-login.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 
-/** A token that ends this soon is as good as over. */
+/** A token that expires within this time is treated as expired. */
 const leastMs = 30_000;
 
 export class TokenCache {
@@ -22,7 +23,7 @@ export class TokenCache {
     this.#file = join(root, 'login', `${name}.json`);
   }
 
-  /** Undefined when nobody has logged in. */
+  /** Returns the cached tokens, or undefined if the user has not logged in. */
   async read(): Promise<Tokens | undefined> {
     try {
       return JSON.parse(await readFile(this.#file, 'utf8')) as Tokens;
@@ -36,7 +37,10 @@ export class TokenCache {
     await replaceFile(this.#file, JSON.stringify(tokens), 0o600);
   }
 
-  /** Those that are good now; `renew` makes new ones of the old, one process at a time. */
+  /**
+   * Returns valid tokens, calling `renew` if the cached tokens have expired. A file lock ensures that only
+   * one process renews at a time.
+   */
   async current(nowMs: number, renew: (old: Tokens | undefined) => Promise<Tokens>): Promise<Tokens> {
     const known = await this.read();
     if (known && endOf(known) - nowMs > leastMs) return known;
@@ -51,7 +55,10 @@ export class TokenCache {
   }
 }
 
-/** Milliseconds since the epoch. It is read, not trusted: the API server verifies it. */
+/**
+ * Returns the ID token's expiry in Unix milliseconds. The signature is not checked here; the API server
+ * verifies it.
+ */
 export function endOf({ idToken }: Tokens): number {
   const [, payload = ''] = idToken.split('.');
   return Number((JSON.parse(Buffer.from(payload, 'base64url').toString()) as { exp?: number }).exp) * 1000;

@@ -1,13 +1,16 @@
-/** `--dry-run` and `--validate`: flags of all commands that write. */
+/** Parses `--dry-run` and `--validate`, the flags shared by all commands that write objects. */
 
 import type { WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 
-/** `client`: nothing is sent. `server`: the server checks and answers, but stores nothing. */
+/**
+ * The dry-run mode. `client` sends no request. With `server`, the server validates the request and responds,
+ * but persists nothing.
+ */
 export type DryRun = 'none' | 'client' | 'server';
 
 export interface WriteOptions {
-  /** true: the flag stood alone. */
+  /** The value of --dry-run, or true if the flag was given without a value. */
   dryRun?: string | boolean;
   validate?: string | boolean;
 }
@@ -15,7 +18,9 @@ export interface WriteOptions {
 export function parseDryRun(value: string | boolean | undefined): DryRun {
   if (value === undefined || value === false || value === 'none') return 'none';
   if (value === 'client' || value === 'server') return value;
-  throw new UsageError('--dry-run: want client (send nothing) or server (check, but store nothing)');
+  throw new UsageError(
+    '--dry-run: expected client (send no request) or server (validate without persisting)',
+  );
 }
 
 export function dryRunSuffix(dryRun: DryRun): string {
@@ -35,5 +40,5 @@ function parseValidate(value: string | boolean | undefined): 'Strict' | 'Warn' |
   if (value === undefined || value === true || value === 'strict' || value === 'true') return 'Strict';
   if (value === 'warn') return 'Warn';
   if (value === false || value === 'ignore' || value === 'false') return 'Ignore';
-  throw new UsageError('--validate: want strict, warn or ignore');
+  throw new UsageError('--validate: expected strict, warn or ignore');
 }

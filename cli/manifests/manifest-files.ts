@@ -1,4 +1,4 @@
-/** `-f`: files, directories and standard input, in order, as manifests. */
+/** Reads manifests, in order, from the files, directories and standard input given with `-f`. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -11,13 +11,16 @@ export interface FileOptions {
   recursive?: boolean;
 }
 
-/** Throws when there is nothing to read, or anything in it cannot be read as manifests. */
+/**
+ * Reads and parses the manifests given with `-f`. Throws if there are none, or if any source is unreadable or
+ * invalid.
+ */
 export async function readManifests(
   context: Pick<CommandContext, 'stdin'>,
   { filename: sources = [], recursive = false }: FileOptions,
 ): Promise<Manifest[]> {
   if (sources.length === 0)
-    throw new UsageError('say what to read: -f FILE, -f DIRECTORY or -f - (standard input)');
+    throw new UsageError('specify the manifests with -f FILE, -f DIRECTORY or -f - (standard input)');
   const { parseManifests } = await import('../../operations/apply/manifest.ts');
   const manifests: Manifest[] = [];
   for (const source of sources) {
@@ -26,14 +29,14 @@ export async function readManifests(
       for (const file of await filesOf(source, recursive))
         manifests.push(...parseManifests(await readFile(file), file));
   }
-  if (manifests.length === 0) throw new ApiError('BadRequest', `no objects in ${sources.join(', ')}`);
+  if (manifests.length === 0) throw new ApiError('BadRequest', `no objects found in ${sources.join(', ')}`);
   return manifests;
 }
 
 async function filesOf(source: string, recursive: boolean): Promise<string[]> {
   if (/^https?:\/\//.test(source))
     throw new UsageError(
-      `${source}: manifests are read from files; fetch it first (curl … | gantry apply -f -)`,
+      `${source}: URLs are not supported; download the manifest first (curl … | gantry apply -f -)`,
     );
   const stats = await stat(source).catch((error: NodeJS.ErrnoException) => {
     throw new ApiError(

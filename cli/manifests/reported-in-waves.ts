@@ -2,10 +2,13 @@
 import { type Placed, wavesOf } from '../../operations/apply/waves.ts';
 import { exitCodes, severalReported, type Words } from '../output/failure.ts';
 
-/** How many are written at once. */
+/** The maximum number of concurrent writes. */
 export const atOnce = 16;
 
-/** `severalReported`, wave by wave. */
+/**
+ * Splits the items into waves that must be written in order, runs each wave concurrently, and returns the
+ * worst exit code.
+ */
 export async function reportedInWaves<T>(
   context: Parameters<typeof severalReported>[0],
   items: readonly T[],

@@ -1,4 +1,6 @@
-/** `gantry cordon` and `uncordon`: whether new tasks may come to a node. Running tasks stay. */
+/**
+ * `gantry cordon` and `uncordon`: mark nodes as unschedulable or schedulable. Running tasks are not affected.
+ */
 
 import { UsageError } from '../../lib/usage-error.ts';
 import { cordonMessage, setUnschedulable } from '../../operations/nodes/cordon.ts';
@@ -20,10 +22,10 @@ async function cordonNodes(
   });
 }
 
-/** `n1`, `node/n1`. Throws UsageError. */
+/** Parses node names given as `n1` or `node/n1`. Throws UsageError if there are none or a name is invalid. */
 export function nodeNames(args: readonly string[]): string[] {
   const names = args.map((arg) => arg.replace(/^nodes?\//, ''));
-  if (names.length === 0) throw new UsageError('say which nodes');
+  if (names.length === 0) throw new UsageError('specify at least one node');
   for (const name of names) checkName(name);
   return names;
 }

@@ -1,18 +1,18 @@
-/** The rows of the command table for `gantry image …`. */
+/** Command table rows for `gantry image …`. */
 
 import type { CommandRow } from '../command.ts';
 import type { CommandFlag } from '../command-flags.ts';
 
 const onNode: CommandFlag = {
   flags: '--node <name>',
-  description: 'on this node only; may be repeated',
+  description: 'limit the command to this node; may be repeated',
   repeatable: true,
 };
 
 export const imageRows: readonly CommandRow[] = [
   {
     name: 'image list',
-    summary: 'list the images on the nodes, with their size and users',
+    summary: 'list the images on the nodes, with their size and the tasks that use them',
     flags: [onNode],
     load: async () => (await import('./image.ts')).listImages,
   },
@@ -26,7 +26,7 @@ export const imageRows: readonly CommandRow[] = [
         repeatable: true,
         description: 'OCI or Docker archive, plain or compressed; may be repeated',
       },
-      { flags: '--as <name>', description: 'name for the image, if the archive has none or another' },
+      { flags: '--as <name>', description: 'name to give the image, overriding any name in the archive' },
       onNode,
     ],
     load: async () => (await import('./image.ts')).loadImages,
@@ -37,7 +37,11 @@ export const imageRows: readonly CommandRow[] = [
     summary: 'save an image from the nodes to an archive',
     flags: [
       { flags: '-o, --output <file>', description: 'archive to write' },
-      { flags: '--format <form>', description: 'oci-archive or docker-archive', default: 'oci-archive' },
+      {
+        flags: '--format <form>',
+        description: 'archive format: oci-archive or docker-archive',
+        default: 'oci-archive',
+      },
       onNode,
     ],
     load: async () => (await import('./image.ts')).saveImage,

@@ -1,6 +1,6 @@
 /**
- * `gantry image …`: the images on the nodes. Agents that share one directory (a local cluster's) are asked once
- * for all of them.
+ * `gantry image …`: manages the images on the nodes. If several agents share an image directory, as in a
+ * local cluster, each operation is sent to only one of them.
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
@@ -28,7 +28,7 @@ interface ImageItem {
   users: string[];
 }
 
-/** One image directory, and the nodes that have it. */
+/** An image directory and the nodes that share it. */
 interface ImageStore {
   nodes: Node[];
   items: ImageItem[];
@@ -51,14 +51,14 @@ export const listImages: CommandFunction<NodeOptions> = async (context, _args, o
   return 0;
 };
 
-/** Archives may be named with or without -f. */
+/** Loads image archives, given with -f or as arguments, onto the nodes. */
 export const loadImages: CommandFunction<NodeOptions & { filename?: string[]; as?: string }> = async (
   context,
   args,
   options,
 ) => {
   const archives = [...(options.filename ?? []), ...args];
-  if (archives.length === 0) throw new UsageError('say what to load: -f ARCHIVE.tar');
+  if (archives.length === 0) throw new UsageError('specify an archive to load: -f ARCHIVE.tar');
   for (const archive of archives) await requireFile(archive);
   const stores = await imageStores(context, options);
   const query = options.as === undefined ? '' : `&name=${encodeURIComponent(options.as)}`;
@@ -78,7 +78,7 @@ export const loadImages: CommandFunction<NodeOptions & { filename?: string[]; as
 };
 
 export const pullImages: CommandFunction<NodeOptions> = async (context, args, options) => {
-  if (args.length === 0) throw new UsageError('say which image to pull');
+  if (args.length === 0) throw new UsageError('specify an image to pull');
   const stores = await imageStores(context, options);
   return eachReported(context, args, async (reference) => {
     const path = `/images/pull?progress=true&reference=${encodeURIComponent(reference)}`;
@@ -107,22 +107,23 @@ export const pruneImages: CommandFunction<NodeOptions> = async (context, _args, 
   return 0;
 };
 
-/** From the first node that has it. */
+/** Saves an image to an archive, reading it from the first node that has it. */
 export const saveImage: CommandFunction<NodeOptions & { output?: string; format: string }> = async (
   context,
   [reference],
   { output, format, ...options },
 ) => {
-  if (reference === undefined || output === undefined) throw new UsageError('say what to save, and -o FILE');
+  if (reference === undefined || output === undefined)
+    throw new UsageError('specify an image and an output file (-o FILE)');
   if (format !== 'oci-archive' && format !== 'docker-archive')
-    throw new UsageError('--format is oci-archive or docker-archive');
+    throw new UsageError('--format: expected oci-archive or docker-archive');
   const session = await context.session();
   const path = `/images/archive?reference=${encodeURIComponent(reference)}&format=${format}`;
-  let problem: unknown = new ApiError('NotFound', `image ${reference} is on no node`);
+  let problem: unknown = new ApiError('NotFound', `image ${reference} not found on any node`);
   for (const { nodes } of await imageStores(context, options)) {
     try {
       const answer = await session.requestNode(nodes[0]!, { method: 'GET', path });
-      // Half an archive is none.
+      // Delete the partial archive if the download fails.
       await pipeline(answer, createWriteStream(output)).catch(async (error: unknown) => {
         await rm(output, { force: true });
         throw error;
@@ -162,16 +163,19 @@ async function imageStores(
   return [...stores.values()];
 }
 
-/** Simulated nodes have no agent. */
+/**
+ * Returns the Ready nodes that run an agent (simulated nodes do not), and warns about nodes that are not
+ * ready.
+ */
 function answeringNodes(nodes: readonly Node[], { io }: CommandContext): Node[] {
   const real = nodes.filter(({ status }) => status.daemonEndpoints !== undefined);
   const isReady = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Ready');
   const lost = real.filter((node) => !isReady(node));
-  if (lost.length > 0) io.err(`Warning: not ready, and left out: ${nodeNames(lost)}\n`);
+  if (lost.length > 0) io.err(`Warning: skipping nodes that are not ready: ${nodeNames(lost)}\n`);
   return real.filter(isReady);
 }
 
-/** Each agent knows its own tasks only. */
+/** Merges the tasks that use each image, because each agent reports only its own tasks. */
 function merged(items: ImageItem[], others: ImageItem[]): ImageItem[] {
   return items.map((item) => {
     const users = others.find(({ digest }) => digest === item.digest)?.users ?? [];

@@ -1,18 +1,18 @@
-/** Rows of the command table: taking nodes out of use and back. */
+/** Command table rows for node maintenance: cordon, uncordon, drain, remove and rebalance. */
 import type { CommandRow } from '../command.ts';
 import { type CommandFlag, profile } from '../command-flags.ts';
 
-/** Also those of `gantry plan rebalance`. */
+/** Flags shared by `gantry rebalance` and `gantry plan rebalance`. */
 export const moveFlags: readonly CommandFlag[] = [
-  { flags: '--moves <count>', description: 'rebalance: at most so many (default 10)' },
+  { flags: '--moves <count>', description: 'rebalance: maximum number of moves (default 10)' },
   {
     flags: '--for <aims>',
     description:
-      'rebalance: what for: room (for tasks that wait), spread (of services over nodes and zones), pack (fewer nodes in use), even (nodes equally full); default room,spread',
+      'rebalance: objectives, comma-separated: room (free capacity for pending tasks), spread (spread services over nodes and zones), pack (use fewer nodes), even (equalize node utilization); default room,spread',
   },
   {
     flags: '--allow-gaps',
-    description: 'rebalance: also services that may not surge, within disruption budgets',
+    description: 'rebalance: also move tasks of services that cannot surge, within their disruption budgets',
   },
 ];
 
@@ -20,7 +20,7 @@ const drainFlags: readonly CommandFlag[] = [
   {
     flags: '--deadline <duration>',
     description:
-      "time for the whole drain, divided among the priority bands; tasks that are left after their band's share are deleted",
+      "total time for the drain, divided among the priority bands; tasks that remain after their band's share are deleted",
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
@@ -30,13 +30,13 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'cordon',
     arguments: '[node...]',
-    summary: 'keep new tasks off nodes',
+    summary: 'mark nodes as unschedulable',
     load: async () => (await import('./cordon.ts')).cordon,
   },
   {
     name: 'uncordon',
     arguments: '[node...]',
-    summary: 'allow new tasks on nodes again',
+    summary: 'mark nodes as schedulable',
     load: async () => (await import('./cordon.ts')).uncordon,
   },
   {
@@ -50,7 +50,7 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'remove',
     arguments: '[node...]',
-    summary: 'drain nodes and take them out of the cluster; they come back only with a new token',
+    summary: 'drain nodes and remove them from the cluster; rejoining requires a new token',
     flags: drainFlags,
     examples: '  gantry remove node/n3\n  gantry remove n3 --deadline 2m',
     load: async () => (await import('./remove.ts')).remove,
@@ -58,12 +58,12 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'rebalance',
     arguments: '[nothing...]',
-    summary: 'move tasks of services to better places, one at a time, each with its stand-in first',
+    summary: 'move service tasks to better nodes one at a time, starting each replacement first',
     flags: [
       ...moveFlags,
       { flags: '--dry-run', description: 'only show the moves, as gantry plan rebalance does' },
-      { flags: '--timeout <duration>', description: 'give up a move after this time (default 15m)' },
-      { flags: '-o, --output <form>', description: 'json, with --dry-run' },
+      { flags: '--timeout <duration>', description: 'abandon a move after this time (default 15m)' },
+      { flags: '-o, --output <form>', description: 'output format: json (requires --dry-run)' },
       profile,
     ],
     examples: '  gantry rebalance --dry-run\n  gantry rebalance --moves 20 --for pack',

@@ -1,4 +1,4 @@
-/** Work of several nodes for one command, side by side, with a word on how far each of them is. */
+/** Sends a long-running request to several nodes concurrently, and shows the progress of each. */
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, type Status } from '../../api/meta/api-error.ts';
 import type { NodeRequest } from '../../client/transport/node-request.ts';
@@ -8,18 +8,23 @@ import { withProgress } from '../../lib/terminal/progress.ts';
 import type { CommandContext } from '../command.ts';
 
 export interface NodeWork<T> {
-  /** Each does it once; the first node of each is asked. */
+  /**
+   * Groups of nodes that share an image directory. The request is sent only to the first node of each group.
+   */
   groups: readonly (readonly Node[])[];
-  /** What is worked at, for people. */
+  /** The subject of the request, such as an image name, for progress and error messages. */
   what: string;
-  /** For each group anew: a body can be sent only once. */
+  /** Creates the request. Called once per group, because a request body can be sent only once. */
   request: () => NodeRequest;
   onDone: (answer: T, nodes: readonly Node[]) => void;
 }
 
 const groupsAtOnce = 4;
 
-/** One that fails holds up no other. Throws ApiError, of several failures with the words of all. */
+/**
+ * Sends the request to each group. A failure does not stop the other groups. Throws one ApiError with the
+ * messages of all failures.
+ */
 export async function workOnNodes<T>(
   context: CommandContext,
   { groups, what, request, onDone }: NodeWork<T>,
@@ -55,7 +60,10 @@ export function nodeNames(nodes: readonly Node[]): string {
   return nodes.map(({ metadata }) => metadata.name).join(',');
 }
 
-/** Lines of JSON: how far it is, and last the answer. An agent of an earlier version sends that alone. */
+/**
+ * Sends the request and reads the JSON lines of the response: progress updates, then the result. Older agents
+ * send only the result.
+ */
 async function askNode<T>(
   context: CommandContext,
   { node, request }: { node: Node; request: () => NodeRequest },
@@ -70,6 +78,6 @@ async function askNode<T>(
   }
   throw new ApiError(
     'ServiceUnavailable',
-    `node ${node.metadata.name} ended the connection before it was done`,
+    `node ${node.metadata.name} closed the connection before sending a result`,
   );
 }

@@ -1,4 +1,7 @@
-/** `gantry remove node/n3`: drains and deletes the node, and revokes its certificates. A dead server also loses its etcd member. */
+/**
+ * `gantry remove node/n3`: drains and deletes the node, and revokes its certificates. For a server that is
+ * down, it also removes the etcd member.
+ */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf, volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
@@ -24,11 +27,12 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     });
     if (!node) return;
     const { status } = node;
-    // Nobody would say of a silent node that its tasks have ended.
+    // Skip the drain for a node that is not ready, because its agent would never report that the tasks
+    // terminated.
     const isDrained =
       !isConditionTrue(status.conditions, 'Ready') || (await drain(context, [name], options)) === 0;
     if (!isDrained) return void failed.push(name);
-    // A user who may remove nodes need not be able to list volumes.
+    // A user who may remove nodes might not have permission to list volumes.
     const volumes = await client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${name}` }).then(
       ({ items }) => items.filter((volume) => nodeWithDataOf(volume) !== undefined),
       (error: unknown) => {
@@ -37,7 +41,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       },
     );
     await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
-    context.io.out(`node/${name} removed; 'gantry leave' on the machine removes what is left there\n`);
+    context.io.out(`node/${name} removed; run 'gantry leave' on the machine to clean it up\n`);
     if (volumes.length > 0)
       context.io.err(
         `Warning: the data of ${volumes.map(volumeWithClaim).join(', ')} stays on that machine; the claims are Lost until it joins again as ${name}\n`,
@@ -46,7 +50,10 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
   return failed.length > 0 ? exitCodes.failed : code;
 };
 
-/** Resolves with the refusal if the server is running, and with undefined if the machine is no server. */
+/**
+ * Removes the etcd member of a server that is down. Returns the Conflict error if the server is still
+ * running, or undefined if the machine is not a server.
+ */
 async function removeDeadServer(client: Client, name: string): Promise<'removed' | ApiError | undefined> {
   try {
     await client.raw(serverPath(name), { method: 'DELETE' });

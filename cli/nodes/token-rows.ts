@@ -1,34 +1,34 @@
-/** The rows of the command table for `gantry token …`. */
+/** Command table rows for `gantry token …`. */
 import type { CommandRow } from '../command.ts';
 
 export const tokenRows: readonly CommandRow[] = [
   {
     name: 'token create',
-    summary: 'make a token with which machines join the cluster, and print it',
+    summary: 'create and print a token for joining machines to the cluster',
     flags: [
       {
         flags: '--server',
-        description: 'machines that join with it may become servers: they sign for the cluster',
+        description: "allow machines to join as servers, which can sign the cluster's certificates",
       },
       {
         flags: '--ttl <duration>',
-        description: 'how long it is good for; 0: until it is deleted',
+        description: 'how long the token is valid; 0 means that it never expires',
         default: '24h',
       },
-      { flags: '--description <text>', description: 'what it is for' },
+      { flags: '--description <text>', description: 'description of what the token is used for' },
     ],
     examples: '  gantry token create --ttl 1h --description "rack 7"',
     load: async () => (await import('./token.ts')).createToken,
   },
   {
     name: 'token list',
-    summary: 'list these tokens, without their secrets',
+    summary: 'list join tokens, without their secrets',
     load: async () => (await import('./token.ts')).listTokens,
   },
   {
     name: 'token delete',
     arguments: '[id...]',
-    summary: 'delete tokens; machines that have joined stay',
+    summary: 'delete join tokens; machines that already joined are not affected',
     load: async () => (await import('./token.ts')).deleteTokens,
   },
 ];

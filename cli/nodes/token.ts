@@ -1,4 +1,7 @@
-/** `gantry token …`: what machines join the cluster with. Lists never show the secret part. */
+/**
+ * `gantry token …`: manages the tokens that machines use to join the cluster. `token list` never shows their
+ * secrets.
+ */
 import {
   bootstrapSecretName,
   bootstrapSecretType,
@@ -24,7 +27,7 @@ interface CreateOptions {
   description?: string;
 }
 
-/** The token alone on standard output, for scripts. */
+/** Creates a join token. Only the token goes to standard output, so that scripts can capture it. */
 export const createToken: CommandFunction<CreateOptions> = async (context, _args, options) => {
   const lifeMs = parseDuration(options.ttl, '--ttl');
   const { client, server } = await context.session();
@@ -37,7 +40,7 @@ export const createToken: CommandFunction<CreateOptions> = async (context, _args
   const until = lifeMs === 0 ? 'until it is deleted' : `for ${humanDuration(lifeMs)}`;
   const { host } = new URL(server);
   context.io.err(
-    `good ${until}, with: gantry join ${host} --token TOKEN${options.server ? ' --server' : ''}\n`,
+    `Valid ${until}. Join with: gantry join ${host} --token TOKEN${options.server ? ' --server' : ''}\n`,
   );
   return 0;
 };
@@ -56,13 +59,15 @@ export const listTokens: CommandFunction = async (context) => {
     leftOf(token, nowMs),
     token.description ?? '',
   ]);
-  context.io.out(formatTable([['ID', 'FOR', 'ENDS IN', 'DESCRIPTION'], ...rows]));
+  context.io.out(formatTable([['ID', 'FOR', 'EXPIRES IN', 'DESCRIPTION'], ...rows]));
   return 0;
 };
 
-/** By their ids, or whole. What machines got with a token stays good. */
+/**
+ * Deletes tokens, given as IDs or as full tokens. Credentials that machines obtained with them remain valid.
+ */
 export const deleteTokens: CommandFunction = async (context, args) => {
-  if (args.length === 0) throw new UsageError('say which token to delete: gantry token list');
+  if (args.length === 0) throw new UsageError("specify a token to delete; see 'gantry token list'");
   const { client } = await context.session();
   return eachReported(context, args, async (text) => {
     const [id = ''] = text.split('.');
@@ -71,7 +76,7 @@ export const deleteTokens: CommandFunction = async (context, args) => {
       await client.delete(Secret, key);
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
-      throw new ApiError('NotFound', `there is no token ${id}`);
+      throw new ApiError('NotFound', `token ${id} not found`);
     }
     context.io.out(`token ${id} deleted\n`);
   });
@@ -84,5 +89,5 @@ function purposeOf({ groups }: StoredToken): string {
 
 function leftOf(token: StoredToken, nowMs: number): string {
   if (token.expiresMs === undefined) return '<never>';
-  return hasEnded(token, nowMs) ? '<ended>' : humanDuration(token.expiresMs - nowMs);
+  return hasEnded(token, nowMs) ? '<expired>' : humanDuration(token.expiresMs - nowMs);
 }

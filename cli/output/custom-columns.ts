@@ -1,4 +1,7 @@
-/** `-o custom-columns=NAME:.metadata.name,NODE:.spec.nodeName`: a table of JSONPaths. */
+/**
+ * Implements `-o custom-columns=NAME:.metadata.name,NODE:.spec.nodeName`, a table whose columns are JSONPath
+ * expressions.
+ */
 import { UsageError } from '../../lib/usage-error.ts';
 import { evaluate, valueText } from './jsonpath.ts';
 import { type Path, parsePath } from './jsonpath-parser.ts';
@@ -8,19 +11,21 @@ export interface CustomColumn {
   path: Path;
 }
 
-/** Throws UsageError for a column without a path. */
+/** Parses a custom-columns spec. Throws UsageError if a column is not of the form HEADER:PATH. */
 export function parseCustomColumns(spec: string): CustomColumn[] {
-  if (spec.trim() === '') throw new UsageError('custom-columns: want HEADER:PATH,…');
+  if (spec.trim() === '') throw new UsageError('custom-columns: expected HEADER:PATH,…');
   return splitColumns(spec).map((column) => {
     const colon = column.indexOf(':');
     if (colon <= 0 || colon === column.length - 1) {
-      throw new UsageError(`custom-columns: ${JSON.stringify(column)} is not HEADER:PATH`);
+      throw new UsageError(`custom-columns: expected HEADER:PATH, got ${JSON.stringify(column)}`);
     }
     return { header: column.slice(0, colon), path: parsePath(column.slice(colon + 1)) };
   });
 }
 
-/** Commas inside brackets (filters, unions) belong to the path. */
+/**
+ * Splits the spec at commas, except inside brackets (filters and unions), where commas are part of the path.
+ */
 function splitColumns(spec: string): string[] {
   const columns = [''];
   let depth = 0;
@@ -33,7 +38,7 @@ function splitColumns(spec: string): string[] {
   return columns;
 }
 
-/** Cells of one object; what is missing is `<none>`. */
+/** Returns the row for one object. Missing values are shown as `<none>`. */
 export function customCells(columns: readonly CustomColumn[], object: unknown): string[] {
   return columns.map(({ path }) => {
     const values = evaluate(path, object).filter((value) => value !== undefined && value !== null);

@@ -1,14 +1,17 @@
-/** The text of `explain`: kind, field, description and the fields below, in kubectl's layout. */
+/**
+ * Formats the output of `gantry explain` in kubectl's layout: the kind, the field, its description and its
+ * subfields.
+ */
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import type { OpenApiSchema, SchemaField, SchemaReader } from '../../operations/objects/openapi-schema.ts';
 
 const width = 80;
-/** A schema that holds itself would go on for ever. */
+/** The depth limit for --recursive, which stops self-referencing schemas from recursing forever. */
 const maxDepth = 20;
 
 export interface Explained {
   resource: ApiResource;
-  /** The path below the kind; empty for the kind itself. */
+  /** The field path within the kind. Empty when explaining the kind itself. */
   fields: readonly string[];
   schema: OpenApiSchema;
   recursive: boolean;

@@ -1,18 +1,18 @@
 /**
- * How a command says that it failed: one clear line per problem on standard error, and an exit code
- * (1 the command failed, 2 it was called the wrong way).
+ * Reports command failures: one line per problem on standard error, and an exit code (1 for a failure, 2 for
+ * a usage error).
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 
-/** The last one is the shell's, for a program that Ctrl-C ended. */
+/** The CLI's exit codes. 130 is the shell convention for a program terminated by Ctrl-C. */
 export const exitCodes = { ok: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 
 const notRunningHint =
-  "The cluster is not running: 'gantry up' starts a local one, 'gantry --context' chooses another.";
+  "The cluster is not running. Start a local one with 'gantry up', or select another with --context.";
 
-/** Prints `error: …`, its causes one per line, and gives the exit code. */
+/** Prints `error: …` followed by one line per cause, and returns the exit code. */
 export function reportFailure(error: unknown, io: Output): number {
   io.err(printable(`error: ${failureText(error)}\n`, { isTerminal: io.isTerminal }));
   return error instanceof UsageError ? exitCodes.usage : exitCodes.failed;
@@ -24,13 +24,14 @@ export function failureText(error: unknown): string {
   if (causes.length === 0)
     return isRefused(error.cause) ? `${error.message}\n${notRunningHint}` : error.message;
   const { reason, details } = error as ApiError;
-  // The message of an Invalid repeats every cause in one long line; said one by one they can be read.
+  // The message of an Invalid error repeats all causes in one long line. Print a short heading and list the
+  // causes instead.
   const isLong = reason === 'Invalid' && details.kind && details.name;
   const head = isLong ? `${details.kind} "${details.name}" is not valid` : firstLine(error.message);
   return [head, ...causes.map(causeLine)].join('\n');
 }
 
-/** Nobody listens at the server's port. */
+/** Returns whether the connection to the server was refused. */
 function isRefused(cause: unknown): boolean {
   return cause instanceof Error && (cause as NodeJS.ErrnoException).code === 'ECONNREFUSED';
 }
@@ -44,8 +45,8 @@ function firstLine(text: string): string {
 }
 
 /**
- * Does `act` for each item in order; a failure is told and the rest go on. The exit code says whether any failed. Who is
- * interrupted begins with no other.
+ * Runs `act` on each item in order and returns the exit code. A failure is reported and does not stop the
+ * remaining items. After an interrupt, no further item is started.
  */
 export function eachReported<T>(
   context: ReportContext,
@@ -64,10 +65,12 @@ interface ReportContext {
   signal: AbortSignal;
 }
 
-/** What a finished piece of work has to say, when its turn comes. */
+/** Prints the result of a completed action. It is called later, so that output appears in item order. */
 export type Words = () => void;
 
-/** The same for up to `atOnce` items at a time. What they have to say comes in their order. */
+/**
+ * Like `eachReported`, but runs up to `atOnce` items concurrently. Results are still printed in item order.
+ */
 export async function severalReported<T>(
   { io, signal }: ReportContext,
   items: Iterable<T>,

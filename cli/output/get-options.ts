@@ -1,4 +1,4 @@
-/** The flags of `get`, and what they mean for a table. */
+/** The flags of `gantry get`, and their conversion to table view options. */
 import type { ViewOptions } from './table-view.ts';
 
 export interface GetOptions {

@@ -1,8 +1,8 @@
 /**
- * kubectl's JSONPath dialect, from text to a tree. Outside braces everything is text; inside them stand
- * paths, quoted text, and `range … end`:
+ * Parses kubectl's JSONPath dialect into a syntax tree. Text outside braces is literal. Braces contain paths,
+ * quoted strings and `range … end`:
  *
- *   {range .items[*]}{.metadata.name}{"\t"}{.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}
+ *     {range .items[*]}{.metadata.name}{"\t"}{.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}
  */
 import { UsageError } from '../../lib/usage-error.ts';
 
@@ -15,19 +15,19 @@ export type Step =
   | { type: 'filter'; left: Operand; operator: Operator | 'exists'; right?: Operand };
 
 export type Operator = '==' | '!=' | '<' | '>' | '<=' | '>=';
-/** `root`: begins at `$` instead of at the current value. */
+/** A JSONPath expression. If `root` is true, it starts at `$` instead of at the current value. */
 export type Path = { type: 'path'; root: boolean; steps: Step[] };
 export type Operand = Path | { type: 'literal'; value: string | number | boolean | null };
 export type Part = { type: 'text'; text: string } | Path | { type: 'range'; path: Path; body: Part[] };
 
-/** Throws UsageError naming the character where it stops making sense. */
+/** Parses a JSONPath template. Throws UsageError with the position of the first syntax error. */
 export function parseTemplate(text: string): Part[] {
   const reader = new Reader(text);
   const parts = parseParts(reader, false);
   return parts;
 }
 
-/** A bare path as flags take it: `.a.b`, `a.b`, `{.a.b}` are the same. */
+/** Parses a single path as given in a flag. `.a.b`, `a.b` and `{.a.b}` are equivalent. */
 export function parsePath(text: string): Path {
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1] ?? text.trim();
   const reader = new Reader(/^[.[$@]/.test(inner) ? inner : `.${inner}`);
@@ -48,7 +48,7 @@ function parseParts(reader: Reader, inRange: boolean): Part[] {
   return parts;
 }
 
-/** What stands between two braces. True when it was the `{end}` of the range being parsed. */
+/** Parses the contents of one pair of braces. Returns true if it was the `{end}` of the enclosing range. */
 function parseBlock(reader: Reader, parts: Part[], inRange: boolean): boolean {
   for (reader.space(); !reader.take('}'); reader.space()) {
     if (reader.atEnd()) throw reader.unexpected("'}'");
@@ -210,7 +210,7 @@ class Reader {
     return this.#text.slice(start, this.#at);
   }
 
-  /** Letters and digits of a field; a backslash makes the next character part of the name. */
+  /** Reads a field name. A backslash escapes the next character. */
   fieldName(): string {
     let name = '';
     while (/[^\s.[\]{}()<>=!,|&'"]/.test(this.peek() ?? ' ')) {
@@ -240,9 +240,9 @@ class Reader {
   }
 
   unexpected(wanted: string): UsageError {
-    const found = this.atEnd() ? 'it ended' : `found ${JSON.stringify(this.peek())}`;
+    const found = this.atEnd() ? 'the input ended' : `found ${JSON.stringify(this.peek())}`;
     return new UsageError(
-      `JSONPath ${JSON.stringify(this.#text.slice(0, 200))}: wanted ${wanted} at character ${this.#at + 1}, but ${found}`,
+      `JSONPath ${JSON.stringify(this.#text.slice(0, 200))}: expected ${wanted} at character ${this.#at + 1}, but ${found}`,
     );
   }
 

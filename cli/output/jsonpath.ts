@@ -8,7 +8,7 @@ import {
   type Step,
 } from './jsonpath-parser.ts';
 
-/** The text of a template over one object. */
+/** Renders a JSONPath template against an object. */
 export function renderTemplate(template: string, object: unknown): string {
   return renderParts(parseTemplate(template), object, object);
 }
@@ -25,13 +25,13 @@ function renderPart(part: Part, current: unknown, root: unknown): string {
     .join('');
 }
 
-/** Strings as they are, everything else as JSON. */
+/** Formats a value for output: strings unchanged, null and undefined as empty, and other values as JSON. */
 export function valueText(value: unknown): string {
   if (typeof value === 'string') return value;
   return value === undefined || value === null ? '' : JSON.stringify(value);
 }
 
-/** All values a path leads to, in order; missing fields lead nowhere. */
+/** Returns all values that the path matches, in order. A missing field matches nothing. */
 export function evaluate(path: Path, current: unknown, root: unknown = current): unknown[] {
   return path.steps.reduce<unknown[]>(
     (values, step) => values.flatMap((value) => take(step, value, root)),
@@ -108,7 +108,10 @@ function compares(left: unknown, operator: Operator, right: unknown): boolean {
   }
 }
 
-/** Numbers by size, everything else as text with numbers in it by size; absent values first. NaN when the types differ. */
+/**
+ * Compares two values: numbers numerically, and other values as text in natural order. Undefined sorts first.
+ * Returns NaN if the types differ.
+ */
 export function order(left: unknown, right: unknown): number {
   if (left === undefined || right === undefined)
     return Number(left !== undefined) - Number(right !== undefined);

@@ -1,4 +1,4 @@
-/** `-o`: which form a command's objects are printed in, and the printing of all forms but the table. */
+/** Parses the `-o` flag, and prints objects in every output format except tables. */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -11,7 +11,7 @@ export type OutputFormat =
   | { type: 'yaml' | 'json' | 'name' }
   | { type: 'jsonpath' | 'custom-columns'; template: string };
 
-/** Throws UsageError naming the forms there are. */
+/** Parses the value of `-o`. Throws a UsageError that lists the supported formats. */
 export function parseOutputFormat(text: string | undefined): OutputFormat {
   if (text === undefined || text === '') return { type: 'table', wide: false };
   if (text === 'wide') return { type: 'table', wide: true };
@@ -19,19 +19,19 @@ export function parseOutputFormat(text: string | undefined): OutputFormat {
   const [, type, template] = /^(jsonpath|custom-columns)=(.*)$/s.exec(text) ?? [];
   if (type === 'jsonpath' || type === 'custom-columns') return { type, template: template ?? '' };
   throw new UsageError(
-    `unknown output ${JSON.stringify(text)}: want wide, yaml, json, name, jsonpath=TEMPLATE or custom-columns=HEADER:PATH,…`,
+    `unknown output format ${JSON.stringify(text)}: expected wide, yaml, json, name, jsonpath=TEMPLATE or custom-columns=HEADER:PATH,…`,
   );
 }
 
 export interface ObjectPrinting {
   format: OutputFormat;
-  /** Exactly one object was asked for by name: it is printed bare, not in a list. */
+  /** Whether exactly one object was requested by name. If so, it is printed without a List wrapper. */
   single: boolean;
   noHeaders?: boolean;
   showManagedFields?: boolean;
 }
 
-/** Every form but the table. */
+/** Prints objects in the given format. Prints nothing for the table format, which callers handle. */
 export async function printObjects(
   io: Output,
   fetched: readonly Fetched[],

@@ -11,9 +11,12 @@ export function jsonText(value: unknown): string {
   return `${JSON.stringify(value, undefined, 4)}\n`;
 }
 
-/** For commands whose `--output` is `json` or absent. Throws UsageError for any other value. */
+/**
+ * Returns whether `--output` is `json`, for commands with no other format. Throws UsageError for any other
+ * value.
+ */
 export function wantsJson(output: string | undefined): boolean {
   if (output !== undefined && output !== 'json')
-    throw new UsageError(`unknown output ${JSON.stringify(output)}: want json`);
+    throw new UsageError(`unknown output format ${JSON.stringify(output)}: expected json`);
   return output === 'json';
 }

@@ -1,10 +1,13 @@
-/** `--sort-by`: rows or objects ordered by the value at a JSONPath. */
+/** Implements `--sort-by`, which orders rows or objects by the value at a JSONPath. */
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { evaluate, order } from './jsonpath.ts';
 import { parsePath } from './jsonpath-parser.ts';
 
-/** A stable sort; objects without the field come first. Throws UsageError for a bad path. */
+/**
+ * Sorts rows stably, with objects that lack the field first. Throws UsageError if the path is invalid or
+ * matches no object.
+ */
 export function sortRows<T extends { object: KubeObject }>(rows: readonly T[], sortBy: string): T[] {
   const path = parsePath(sortBy);
   const keyed = rows.map((row) => ({ row, value: evaluate(path, row.object)[0] }));

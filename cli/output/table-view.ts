@@ -1,4 +1,4 @@
-/** Which columns of a server's table are shown, and the text of each cell. */
+/** Selects the visible columns of a server-side Table and formats its cells. */
 import { age } from '../../lib/terminal/age.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { header } from '../../lib/terminal/table.ts';
@@ -7,17 +7,17 @@ import { valueText } from './jsonpath.ts';
 
 export interface ViewOptions {
   wide: boolean;
-  /** A NAMESPACE column in front: `-A`. */
+  /** Whether to prepend a NAMESPACE column, as with `-A`. */
   namespaceColumn: boolean;
-  /** `job/` before each name: several types in one command. */
+  /** A prefix such as `job/` for each name, used when a command lists several types. */
   namePrefix?: string;
-  /** Keys of `-L`, each a column. */
+  /** The label keys given with `-L`. Each adds a column. */
   labelColumns?: readonly string[];
   showLabels?: boolean;
   nowMs: number;
 }
 
-/** The header of the shown columns. */
+/** Returns the header row for the visible columns. */
 export function headerCells(columns: readonly TableColumn[], options: ViewOptions): string[] {
   const shown = columns.filter((column) => isShown(column, options)).map(({ name }) => name);
   const labels = (options.labelColumns ?? []).map((key) => key.split('/').at(-1) ?? key);
@@ -29,7 +29,7 @@ export function headerCells(columns: readonly TableColumn[], options: ViewOption
   ]);
 }
 
-/** The cells of one object under that header. */
+/** Returns the row for one object, with the same columns as `headerCells`. */
 export function rowCells(
   columns: readonly TableColumn[],
   { cells, object }: TableRow,
@@ -66,7 +66,7 @@ function labelText(labels: Readonly<Record<string, string>>): string {
   return pairs.length === 0 ? '<none>' : pairs.sort().join(',');
 }
 
-/** A message may have line feeds; a row may not. */
+/** Joins a multi-line message into one line, so that it fits in a table row. */
 function oneLine(text: string): string {
   return text.includes('\n') ? text.trim().replace(/\s*\n\s*/g, ' ') : text;
 }

@@ -6,7 +6,7 @@ import { plannedAsData, planTable, troubles } from './planned-tasks.ts';
 export function manifestPlanText(plan: ManifestPlan): string {
   if (plan.placementPlanned) return placementText(plan);
   const { tasks, kept, ended } = plan;
-  return `the manifest is valid; tasks: ${tasks.length} would be created, ${kept} stay as they are, ${ended} would end\n`;
+  return `the manifest is valid; tasks: ${tasks.length} would be created, ${kept} unchanged, ${ended} would be terminated\n`;
 }
 
 export function manifestPlanData(plan: ManifestPlan): object {
@@ -21,8 +21,8 @@ function placementText({ tasks: planned, kept, queued, ended }: PlacementPlan): 
     planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
     ...troubles(planned),
     ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
-    ...(kept > 0 ? [`${kept} stay as they are`] : []),
-    ...(ended > 0 ? [`${ended} would end`] : []),
+    ...(kept > 0 ? [`${kept} unchanged`] : []),
+    ...(ended > 0 ? [`${ended} would be terminated`] : []),
   ];
   return `${planTable(planned)}${summary.join(', ')}\n`;
 }

@@ -1,7 +1,7 @@
 /**
- * `gantry plan`: what would be placed where, whom it would displace, and what would stay pending and why: of a
- * manifest (-f), or of what runs if nodes were drained or lost; which moves would gain something; and which jobs should
- * request more or less. Changes nothing.
+ * `gantry plan`: simulates scheduling without changing anything. For a manifest (-f), or for nodes being
+ * drained or lost, it shows where tasks would be placed, which tasks they would preempt, and which would stay
+ * pending and why. It also plans rebalancing moves and resource request changes.
  */
 
 import type { Output } from '../../lib/terminal/output.ts';
@@ -30,7 +30,8 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   const { profile } = options;
   const json = wantsJson(options.output);
   if (args[0] === 'rebalance') {
-    if (args.length > 1) throw new UsageError(`plan rebalance looks at all nodes, not at ${args[1]} alone`);
+    if (args.length > 1)
+      throw new UsageError(`plan rebalance considers all nodes and takes no arguments, got ${args[1]}`);
     return printRebalancePlan(context, { ...options, json });
   }
   if (args[0] === 'resize') {
@@ -50,7 +51,7 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   return result.placementPlanned && (result.queued > 0 || result.tasks.some(isPending)) ? exitCodePending : 0;
 };
 
-/** Returns the exit code. */
+/** Prints the plan for draining or losing nodes, and returns the exit code. */
 export async function printLossPlan(
   { json, ...options }: Omit<LossOptions, 'onWarning'> & { json: boolean },
   io: Output,
@@ -67,9 +68,9 @@ function isPending({ node }: PlannedTask): boolean {
 function lossOf([kind = '', ...targets]: readonly string[]): { kind: 'drain' | 'lose'; targets: string[] } {
   if (kind !== 'drain' && kind !== 'lose')
     throw new UsageError(
-      `cannot plan ${JSON.stringify(kind)}: want -f FILE, drain NODE, lose NODE|LABEL=VALUE, rebalance or resize`,
+      `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE, rebalance or resize`,
     );
   const named = targets.map((target) => target.replace(/^(nodes?|no)\//, ''));
-  if (named.length === 0) throw new UsageError(`say which: gantry plan ${kind} NODE, or LABEL=VALUE`);
+  if (named.length === 0) throw new UsageError(`specify the nodes: gantry plan ${kind} NODE, or LABEL=VALUE`);
   return { kind, targets: named };
 }

@@ -1,10 +1,13 @@
-/** Presents planned tasks as a table, with equal tasks in one row, or as JSON data. */
+/**
+ * Formats planned tasks as JSON data, or as a table that groups tasks with the same job, node and reason into
+ * one row.
+ */
 
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { PlannedTask } from '../../operations/plan/manifest-plan.ts';
 
-/** Ends with a line break; empty when nothing is planned. */
+/** Returns the table followed by a blank line, or an empty string if no tasks are planned. */
 export function planTable(planned: readonly PlannedTask[]): string {
   const groups = new Map<string, { count: number; cells: [job: string, node: string, why: string] }>();
   for (const one of planned) {
@@ -25,7 +28,7 @@ function ownerOf({ metadata, spec: { job, reservation } }: PlannedTask['task']):
 
 function whyText(one: PlannedTask): string {
   if (one.node === undefined) return one.explanation.message;
-  return one.displaces.length > 0 ? `displaces ${one.displaces.join(', ')}` : '';
+  return one.displaces.length > 0 ? `preempts ${one.displaces.join(', ')}` : '';
 }
 
 export function plannedAsData(planned: readonly PlannedTask[]): object[] {
@@ -37,7 +40,10 @@ export function plannedAsData(planned: readonly PlannedTask[]): object[] {
   }));
 }
 
-/** "2 would stay pending", "1 would be displaced": what is worth a word in a summary. */
+/**
+ * Returns the problems to mention in a plan's summary, such as "2 would stay pending" or "1 would be
+ * preempted".
+ */
 export function troubles(planned: readonly PlannedTask[]): string[] {
   const pending = planned.filter(({ node }) => node === undefined).length;
   const displaced = planned.reduce(
@@ -46,6 +52,6 @@ export function troubles(planned: readonly PlannedTask[]): string[] {
   );
   return [
     ...(pending > 0 ? [`${pending} would stay pending`] : []),
-    ...(displaced > 0 ? [`${displaced} would be displaced`] : []),
+    ...(displaced > 0 ? [`${displaced} would be preempted`] : []),
   ];
 }

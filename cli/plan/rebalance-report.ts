@@ -18,7 +18,7 @@ export function rebalancePlanText({ moves, held }: RebalancePlan, goals: Goals):
     keyOf(task),
     from,
     to,
-    standIn ? 'stand-in first' : 'with a gap',
+    standIn ? 'replacement first' : 'with downtime',
     gain,
   ]);
   const table = rows.length === 0 ? '' : `${formatTable([['TASK', 'FROM', 'TO', 'HOW', 'GAIN'], ...rows])}\n`;
@@ -40,10 +40,13 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
   return `${summary(moved, goals, held.length + failed > 0)}\n${heldText(held)}`;
 }
 
-/** `someStay`: there are moves that would gain something and are not among these. */
+/**
+ * Returns the summary line. `someStay` is whether beneficial moves were held back or failed, and so are not
+ * in `count`.
+ */
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');
-  if (count === 0 && !someStay) return `no move would gain anything (${aims})`;
+  if (count === 0 && !someStay) return `no beneficial moves found (${aims})`;
   const more = count >= atMost ? '; more may follow' : '';
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
@@ -51,6 +54,9 @@ function summary(count: number, { objectives, atMost }: Goals, someStay: boolean
 function heldText(held: readonly HeldBack[]): string {
   const lines = held
     .slice(0, namedAtMost)
-    .map(({ job, why, gain }) => `job ${job} moves only with --allow-gaps, as ${why}; to gain: ${gain}\n`);
-  return `${lines.join('')}${held.length > namedAtMost ? `so do ${held.length - namedAtMost} more jobs\n` : ''}`;
+    .map(
+      ({ job, why, gain }) =>
+        `job ${job} can only be moved with --allow-gaps, because ${why}; benefit: ${gain}\n`,
+    );
+  return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs also require --allow-gaps\n` : ''}`;
 }

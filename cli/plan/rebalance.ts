@@ -1,4 +1,4 @@
-/** `gantry rebalance`: moves tasks of services to better places, one at a time. */
+/** `gantry rebalance`: moves service tasks to better nodes, one at a time. */
 
 import { parseDuration } from '../../lib/terminal/age.ts';
 import type { Output } from '../../lib/terminal/output.ts';
@@ -33,10 +33,12 @@ const usualTimeout = '15m';
 
 export const rebalance: CommandFunction<RebalanceOptions> = async (context, args, options) => {
   if (args.length > 0)
-    throw new UsageError(`gantry rebalance looks at all nodes: what is ${JSON.stringify(args[0])} for?`);
+    throw new UsageError(
+      `gantry rebalance considers all nodes and takes no arguments, got ${JSON.stringify(args[0])}`,
+    );
   const { dryRun = false, timeout = usualTimeout, output, profile } = options;
   if (output !== undefined && (output !== 'json' || !dryRun))
-    throw new UsageError('-o: want json, with --dry-run');
+    throw new UsageError('-o: only json is supported, and it requires --dry-run');
   const timeoutMs = parseDuration(timeout, '--timeout');
   if (dryRun) return printRebalancePlan(context, { ...options, json: output === 'json' });
   const wanted = movesWanted(options);
@@ -45,7 +47,10 @@ export const rebalance: CommandFunction<RebalanceOptions> = async (context, args
   return rebalanceAndReport({ client, clock, signal, timeoutMs, profile, ...wanted }, io);
 };
 
-/** Returns exit code 1 if a move failed or the command was interrupted. */
+/**
+ * Runs the rebalance and prints each move. Returns exit code 1 if a move failed or the command was
+ * interrupted.
+ */
 export async function rebalanceAndReport(
   run: Omit<RebalanceRun, 'onWarning' | 'onMove'>,
   io: Output,
@@ -70,22 +75,22 @@ export async function printRebalancePlan(
   return 0;
 }
 
-/** Throws UsageError. */
+/** Parses the rebalance flags. Throws UsageError if they are invalid. */
 function movesWanted({ moves = usualMoves, for: aims = usualAims, allowGaps = false }: RebalanceFlags): {
   atMost: number;
   objectives: ObjectiveName[];
   allowGaps: boolean;
 } {
-  if (!/^[1-9]\d{0,5}$/.test(moves)) throw new UsageError('--moves: want a whole number, 1 or more');
+  if (!/^[1-9]\d{0,5}$/.test(moves)) throw new UsageError('--moves: expected a positive integer');
   const objectives = aims.split(',').map((word) => {
     const name = objectiveNames.find((known) => known === word.trim());
     if (!name)
       throw new UsageError(
-        `--for: there is no ${JSON.stringify(word)}: want some of ${objectiveNames.join(', ')}`,
+        `--for: unknown objective ${JSON.stringify(word)}; expected one or more of ${objectiveNames.join(', ')}`,
       );
     return name;
   });
   if (objectives.includes('pack') && objectives.includes('even'))
-    throw new UsageError('--for: pack and even undo each other: choose one of them');
+    throw new UsageError('--for: pack and even are mutually exclusive');
   return { atMost: Number(moves), objectives, allowGaps };
 }

@@ -8,14 +8,17 @@ beforeAll(async () => {
 afterAll(() => line.stop());
 
 it.each([
-  ['rebalance --moves 0', '--moves: want a whole number, 1 or more'],
-  ['rebalance --moves=-3', '--moves: want a whole number, 1 or more'],
-  ['plan rebalance --moves many', '--moves: want a whole number, 1 or more'],
-  ['rebalance --for luck', '--for: there is no "luck": want some of room, spread, pack, even'],
+  ['rebalance --moves 0', '--moves: expected a positive integer'],
+  ['rebalance --moves=-3', '--moves: expected a positive integer'],
+  ['plan rebalance --moves many', '--moves: expected a positive integer'],
+  [
+    'rebalance --for luck',
+    '--for: unknown objective "luck"; expected one or more of room, spread, pack, even',
+  ],
   ['rebalance --for pack,even', '--for: pack and even undo each other'],
   ['rebalance n1', 'gantry rebalance looks at all nodes'],
   ['plan rebalance n1', 'plan rebalance looks at all nodes'],
-  ['rebalance -o json', '-o: want json, with --dry-run'],
+  ['rebalance -o json', '-o: want output format: json (requires --dry-run)'],
 ])('%s is refused, and says why', async (words, why) => {
   const { code, err } = await line.gantry(words);
   expect(err).toContain(why);
@@ -23,7 +26,7 @@ it.each([
 });
 
 it('an empty cell has nothing to gain', async () => {
-  const nothing = 'no move would gain anything (room, spread)\n';
+  const nothing = 'no beneficial moves found (room, spread)\n';
   expect(await line.gantry('plan rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(await line.gantry('rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(JSON.parse((await line.gantry('rebalance --dry-run -o json')).out)).toEqual({ moves: [], held: [] });

@@ -101,7 +101,7 @@ it('moves a service apart with all its tasks ready at any time, and finds nothin
     /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; after the move, 1\n1 move \(room, spread\)\n$/,
   );
   expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
-  expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
+  expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
 });
 
 it('gives up a task whose stand-in is never ready, and says so', async () => {
@@ -115,7 +115,7 @@ it('gives up a task whose stand-in is never ready, and says so', async () => {
 it('goes on when the node it was about to move to is gone', async () => {
   await serveTogether();
   await cell.cluster.client.delete(Node, { name: 'n2' });
-  expect(await run()).toMatchObject({ code: 0, out: 'no move would gain anything (room, spread)\n' });
+  expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
 });
 
 it('names a service that would gain by a move and may not surge', async () => {
