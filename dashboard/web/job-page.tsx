@@ -1,4 +1,4 @@
-/** One job: how it is, what its tasks do, why they do not, what they write, and what has happened. */
+/** The page of a job: its status, tasks, scheduling explanation, logs and events. */
 import { readiness } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -48,7 +48,7 @@ export function JobPage({ namespace, name }: { namespace: string; name: string }
   );
 }
 
-/** Of the first task that has no node, if there is one. */
+/** Explains why the job's first unscheduled task is pending, if there is one. */
 function WhyUnplaced({
   path,
   namespace,
@@ -64,7 +64,10 @@ function WhyUnplaced({
   return name === undefined ? null : <Why key={name} path={`/why/${namespace}/${name}`} />;
 }
 
-/** Only services have a number of tasks, and only updates that wait after their canaries are promoted. */
+/**
+ * Returns the actions that do not apply to the job: only services can be scaled, and only an update whose
+ * canaries are ready can be promoted.
+ */
 function pointlessFor({ spec, status }: Job): string[] {
   const isWaiting = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';
   return [...(spec.type === 'Service' ? [] : ['scale']), ...(isWaiting ? [] : ['promote'])];

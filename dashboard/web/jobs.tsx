@@ -1,4 +1,4 @@
-/** The first page: what waits and why, jobs, workflows, what is on a schedule, and frameworks. */
+/** The start page: pending tasks, jobs, workflows, cron jobs and Mesos frameworks. */
 import { useState } from 'preact/hooks';
 import { readiness } from '../../api/kinds/jobs/job-state.ts';
 import type { CronJob, Framework, Job, Workflow } from '../../api/kinds/resources.ts';
@@ -11,11 +11,14 @@ import { Listed, Table } from './parts.tsx';
 import { type Polled, usePolledList } from './polled.ts';
 import { Waiting } from './waiting.tsx';
 
-/** Lists of a whole cluster are asked for less often than one object, and of what makes jobs less often than of jobs. */
+/**
+ * Poll intervals. Cluster-wide lists are polled less often than single objects, and the kinds that create
+ * jobs less often than jobs.
+ */
 const everyMs = 8000;
 const seldomMs = 20_000;
 
-/** What the rows show. */
+/** The properties to request for each kind: only those that its table shows. */
 const jobs = {
   everyMs,
   properties: [
@@ -51,7 +54,7 @@ export function Jobs() {
   const api = `/apis/gantry.dev/v1${namespace && `/namespaces/${encodeURIComponent(namespace)}`}`;
   const isWanted = ({ metadata }: { metadata: { name: string; namespace?: string } }): boolean =>
     `${metadata.namespace}/${metadata.name}`.includes(wanted);
-  // A search is among all there are.
+  // A search must cover all objects, so it removes the limit on the list.
   const query: Record<string, string> = wanted === '' ? {} : { limit: '0' };
   return (
     <>
@@ -59,7 +62,7 @@ export function Jobs() {
         <input
           type="search"
           placeholder="namespace or name"
-          aria-label="Only names with"
+          aria-label="Filter by name"
           onInput={({ currentTarget }) => setWanted(currentTarget.value)}
         />
         <label for="namespace">Namespace</label>
@@ -151,7 +154,7 @@ function CronJobs({ of, isWanted }: Selected<CronJob>) {
   if (!of.data?.items.some(isWanted)) return null;
   return (
     <>
-      <h2>On a schedule</h2>
+      <h2>Cron jobs</h2>
       <Listed of={of}>
         {(items) => (
           <Table

@@ -1,13 +1,16 @@
-/** The end of a text that comes in pieces, as lines: as much as a page can show, whatever a task writes. Pure. */
+/**
+ * Pure functions that keep the last lines of a streamed log, with limits on line count and length so that no
+ * output can overload the page.
+ */
 
 export interface LogEnd {
   lines: readonly string[];
-  /** Of the line that has not ended. */
+  /** The text of the last line, which has no line break yet. */
   rest: string;
 }
 
 export const mostLines = 5000;
-/** Longer ones are shown as several: some programs never end one. */
+/** Longer lines are split, because some programs never write a line break. */
 const longestLine = 10_000;
 const pieces = new RegExp(`[^]{1,${longestLine}}`, 'g');
 

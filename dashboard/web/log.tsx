@@ -1,19 +1,22 @@
-/** What a container writes, as it comes; with a word to search for, the lines that have it, from all that is kept. */
+/**
+ * Shows a container's log as it is written. With a search term, shows the matching lines of the whole
+ * retained log.
+ */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { systemClock, type Timer } from '../../lib/clock.ts';
 import { askForText } from './ask.ts';
 import { type LogEnd, mostLines, withText } from './log-lines.ts';
 
 interface LogProps {
-  /** Of the task's log. */
+  /** The API path of the task's log. */
   path: string;
   containers: readonly string[];
-  /** Of a task that is gone: where to look. */
+  /** For a deleted task, the query parameters that locate its retained log. */
   query?: Record<string, string>;
 }
 
 const firstLines = '500';
-/** Pages are drawn no more often, however much is written. */
+/** The minimum interval between renders, however fast the container writes. */
 const drawEveryMs = 200;
 const typingMs = 300;
 
@@ -37,7 +40,7 @@ export function Log({ path, containers, query = {} }: LogProps) {
         <input
           type="search"
           placeholder="search the whole log"
-          aria-label="Only lines with"
+          aria-label="Filter log lines"
           onInput={({ currentTarget }) => type(currentTarget.value)}
         />
         {containers.length > 1 &&
@@ -54,7 +57,7 @@ export function Log({ path, containers, query = {} }: LogProps) {
         {lines.map((line, at) => (
           <Line key={at} {...{ line, word }} />
         ))}
-        {lines.length === 0 && (word === '' ? 'nothing yet' : 'no line has that')}
+        {lines.length === 0 && (word === '' ? 'no output yet' : 'no matching lines')}
       </pre>
     </>
   );
@@ -80,7 +83,7 @@ interface Lines {
   isOver: boolean;
 }
 
-/** The last of them, while they come. */
+/** Streams a log and returns its most recent lines. */
 function useLines(path: string): Lines {
   const [state, setState] = useState<Lines>({ lines: [], isOver: false });
   useEffect(() => {
@@ -110,7 +113,7 @@ function useLines(path: string): Lines {
   return state;
 }
 
-/** Stays at the end while the reader is there. */
+/** Keeps the log scrolled to the bottom, unless the user has scrolled up. */
 function useFollowedEnd(lines: readonly string[]) {
   const element = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
@@ -128,7 +131,7 @@ function useFollowedEnd(lines: readonly string[]) {
   return element;
 }
 
-/** The value once it has stayed for so long. */
+/** Debounces a value: returns it once it has been unchanged for `ms` milliseconds. */
 function useLater<T>(value: T, ms: number): T {
   const [later, setLater] = useState(value);
   useEffect(() => {

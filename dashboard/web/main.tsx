@@ -1,4 +1,4 @@
-/** The dashboard: what `gantry dashboard` and an API server's `/ui` show in a browser. It reads the API; what its buttons do, commands of `gantry` do. */
+/** Entry point of the dashboard's web pages, which `gantry dashboard` and an API server's `/ui` serve. */
 import { render } from 'preact';
 import { addressOf, useAddress } from './address.ts';
 import { ClusterPage } from './cluster-page.tsx';

@@ -1,9 +1,12 @@
-/** The namespace whose objects the first page lists: who may not read all of them says which. The browser remembers it. */
+/**
+ * The namespace that the start page lists, for users who cannot read all namespaces. The choice is kept in
+ * local storage.
+ */
 import { useState } from 'preact/hooks';
 
 const item = 'namespace';
 
-/** Empty: all. */
+/** Returns the selected namespace and a function that changes it. An empty string means all namespaces. */
 export function useNamespace(): [string, (name: string) => void] {
   const [namespace, setNamespace] = useState(() => localStorage.getItem(item) ?? '');
   const choose = (name: string): void => {

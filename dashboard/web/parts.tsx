@@ -1,4 +1,4 @@
-/** What several pages show alike. */
+/** Components that several pages share. */
 import type { ComponentChildren } from 'preact';
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -6,7 +6,7 @@ import type { ObjectList } from '../../api/meta/object-meta.ts';
 import { addressOf } from './address.ts';
 import type { Polled } from './polled.ts';
 
-/** What tells where a task belongs, where it is, and why it does not run. */
+/** The task properties that identify its owner, its node and why it is not running. */
 export const taskProperties = [
   'labels',
   frameworkLabel,
@@ -24,7 +24,7 @@ export const taskProperties = [
   'waiting',
 ];
 
-/** With its namespace, and the way to its job or its framework. */
+/** Shows the task's namespace and name, linked to its job or framework. */
 export function TaskName({ of: { metadata, spec } }: { of: Task }) {
   const { name, namespace = '', labels = {} } = metadata;
   const shown = `${namespace}/${name}`;
@@ -33,7 +33,7 @@ export function TaskName({ of: { metadata, spec } }: { of: Task }) {
   return owner ? <a href={addressOf(...owner)}>{shown}</a> : shown;
 }
 
-/** The children, made from the answer; or why there is none. */
+/** Renders the children with the polled data, and the error message if the last request failed. */
 export function Answer<T>({
   of: { data, error },
   children,
@@ -49,7 +49,10 @@ export function Answer<T>({
   );
 }
 
-/** The children, made from the items; and that there are more. The server counts them only where nothing is selected. */
+/**
+ * Renders the children with the items of a list, and a note if the list is truncated. The server counts the
+ * remaining items only for lists without a selector.
+ */
 export function Listed<T>({
   of,
   children,
@@ -64,7 +67,7 @@ export function Listed<T>({
           {children(items)}
           {next && (
             <p class="quiet">
-              These are the first {items.length}; there are {count} more.
+              Showing the first {items.length}; there are {count} more.
             </p>
           )}
         </>

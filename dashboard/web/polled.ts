@@ -1,6 +1,6 @@
 /**
- * What the server answers, asked again and again while somebody looks. Watches would be quicker, but a browser has
- * six connections for all pages of a site.
+ * Hooks that poll the server while the tab is visible. Watches would show changes sooner, but a browser
+ * allows only six connections per site across all tabs.
  */
 import { useEffect, useState } from 'preact/hooks';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
@@ -8,7 +8,7 @@ import { systemClock, type Timer } from '../../lib/clock.ts';
 import { ask } from './ask.ts';
 
 export interface Polled<T> {
-  /** The last answer; it stays while later ones fail. */
+  /** The last successful response. It is kept when later requests fail. */
   data?: T;
   error?: string;
 }
@@ -17,7 +17,7 @@ export interface PollOptions {
   everyMs?: number;
 }
 
-/** A long answer is asked for less often: making it costs the cluster as much as it is long. */
+/** Large responses are polled less often, because their cost to the cluster grows with their size. */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;
 
@@ -29,7 +29,7 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
     let tag: string | null = null;
     let pauseMs = everyMs;
     const answer = async (): Promise<Polled<T>> => {
-      // It may be one that was given to another viewer, but for the first.
+      // Except on the first request, accept a response that the server cached for another viewer.
       const again = { 'cache-control': `max-age=${Math.floor(pauseMs / 1000) - 1}` };
       const given = await ask(path, tag === null ? {} : { headers: { ...again, 'if-none-match': tag } });
       if (given.status === 304) return {};
@@ -45,7 +45,7 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
         if (isOver) return;
         setState((before) => {
           const known = before.path === path ? before : {};
-          // Nothing is drawn again for what stays as it is.
+          // Keep the previous state object if nothing changed, to avoid a render.
           return next.data || known.error !== next.error ? { data: known.data, ...next, path } : before;
         });
       }
@@ -61,13 +61,16 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
 }
 
 interface ListOptions extends PollOptions {
-  /** Names of those that are shown, at any depth, beside the name of an object. Without them, all come. */
+  /**
+   * The property names to request, at any depth, in addition to each object's name. Defaults to all
+   * properties.
+   */
   properties?: readonly string[];
 }
 
 const ofEveryList = ['items', 'metadata', 'uid', 'name', 'namespace', 'continue', 'remainingItemCount'];
 
-/** The first 500, as nobody reads more than that, unless the query has another limit; 0 is none. */
+/** Polls a list. Returns the first 500 items unless the query sets another `limit`; 0 means no limit. */
 export function usePolledList<T>(
   path: string,
   query: Record<string, string> = {},

@@ -1,4 +1,4 @@
-/** One queue: what it has beside what it may, over time. */
+/** The page of a queue: its usage compared with its guarantee and limit, and its history. */
 import type { Queue } from '../../api/kinds/resources.ts';
 import { FullnessBar } from './bars.tsx';
 import { queueFullness } from './figures.ts';
@@ -13,7 +13,7 @@ export function QueuePage({ name }: { name: string }) {
       <Answer of={usePolled<Queue>(`/apis/gantry.dev/v1/queues/${name}`)}>
         {({ spec, status }) => (
           <>
-            <p>{`${status.admitted} tasks, ${status.waiting} wait`}</p>
+            <p>{`${status.admitted} tasks admitted, ${status.waiting} waiting`}</p>
             {queueFullness({ spec, status }).map((fullness) => (
               <div key={fullness.resource}>
                 {fullness.text}

@@ -1,4 +1,4 @@
-/** What queues have, beside what they may. */
+/** The queues page: the usage of each queue compared with its guarantee and limit. */
 import type { Queue } from '../../api/kinds/resources.ts';
 import { addressOf } from './address.ts';
 import { FullnessBar } from './bars.tsx';
@@ -13,7 +13,7 @@ export function Queues() {
       <Listed of={usePolledList<Queue>('/apis/gantry.dev/v1/queues')}>
         {(items) => (
           <Table
-            head={['Queue', 'Used, beside its guarantee and its limit', 'Tasks', 'Waiting']}
+            head={['Queue', 'Usage, guarantee and limit', 'Tasks', 'Waiting']}
             rows={items.map(({ metadata: { name }, spec, status }) => (
               <tr key={name}>
                 <td>

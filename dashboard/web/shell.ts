@@ -1,6 +1,7 @@
 /**
- * A shell in a container of a task: `shell.html#/<namespace>/<task>/<container>`. A page by itself, because the terminal writes styles
- * of its own, which the other pages do not let in.
+ * A terminal with a shell in a container, at `shell.html#/<namespace>/<task>/<container>`. It is a separate
+ * page because the terminal emulator needs inline styles, which the Content Security Policy of the other
+ * pages forbids.
  */
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
@@ -36,7 +37,7 @@ function begin(): void {
     const bytes = new Uint8Array(data);
     if (bytes[0] === channel.stdout) terminal.write(bytes.subarray(1));
   };
-  socket.onclose = ({ reason }) => terminal.write(`\r\n[${reason || 'the connection is over'}]\r\n`);
+  socket.onclose = ({ reason }) => terminal.write(`\r\n[${reason || 'connection closed'}]\r\n`);
 }
 
 begin();

@@ -1,4 +1,4 @@
-/** One task: how it is, the last day of it, what it writes, and what has happened. */
+/** The page of a task: its status, history, log and events. */
 
 import type { Happening } from '../../api/kinds/history/journal-entry.ts';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -41,7 +41,7 @@ export function TaskPage({ namespace, name }: { namespace: string; name: string 
   );
 }
 
-/** Its node keeps what it wrote. */
+/** Shows the log of a deleted task, which its node retains. */
 function Gone({ namespace, name, problem }: { namespace: string; name: string; problem: string }) {
   const query = new URLSearchParams({ namespace, target: `task/${name}` });
   const happened = usePolled<Happening[]>(`/timeline?${query}`, { everyMs: 60_000 });
@@ -51,7 +51,7 @@ function Gone({ namespace, name, problem }: { namespace: string; name: string; p
   const { uid, node, containers } = ended;
   return (
     <>
-      <p>It is over; this is what {node} has kept of it.</p>
+      <p>This task no longer exists. Node {node} has retained its log.</p>
       <Log key={uid} path={path} containers={containers} query={{ uid, node }} />
     </>
   );

@@ -1,4 +1,4 @@
-/** Tasks that belong together: what they do, and what the one that was chosen last writes. */
+/** A table of the tasks of a job or framework, with the log of the selected task. */
 import { useState } from 'preact/hooks';
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -35,7 +35,7 @@ export function Tasks({ path, labelSelector }: { path: string; labelSelector: st
       {chosen && (
         <p>
           <a href={addressOf('tasks', chosen.metadata.namespace ?? '', chosen.metadata.name)}>
-            All about {chosen.metadata.name}
+            Details of {chosen.metadata.name}
           </a>
         </p>
       )}

@@ -1,4 +1,4 @@
-/** Times as the pages write them: of this browser's time zone, with 24 hours. */
+/** Formats times in the browser's time zone, with a 24-hour clock. */
 const forms = {
   minute: { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' },
   second: { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' },
@@ -9,7 +9,7 @@ const formats = new Map(
   Object.entries(forms).map(([name, form]) => [name, new Intl.DateTimeFormat('en-GB', form)]),
 );
 
-/** `epochMs`: milliseconds since 1970. */
+/** Formats a time given in milliseconds since the epoch. */
 export function timeText(epochMs: number, form: keyof typeof forms = 'second'): string {
   return formats.get(form)!.format(epochMs);
 }

@@ -1,10 +1,10 @@
-/** Tasks that do not run yet, by the reason. */
+/** Lists pending tasks, grouped by the reason they are not running. */
 import type { Task } from '../../api/kinds/resources.ts';
 import { byReason } from './figures.ts';
 import { Listed, Table, TaskName, taskProperties } from './parts.tsx';
 import { usePolledList } from './polled.ts';
 
-/** `api`: the path below which `tasks` are. */
+/** `api` is the API path prefix to which `/tasks` is appended. */
 export function Waiting({ api, everyMs }: { api: string; everyMs: number }) {
   const waiting = usePolledList<Task>(
     `${api}/tasks`,
@@ -14,11 +14,11 @@ export function Waiting({ api, everyMs }: { api: string; everyMs: number }) {
   if (waiting.data?.items.length === 0) return null;
   return (
     <>
-      <h2>What waits</h2>
+      <h2>Pending tasks</h2>
       <Listed of={waiting}>
         {(items) => (
           <Table
-            head={['Tasks', 'Why', 'Such as']}
+            head={['Tasks', 'Why', 'Example']}
             rows={byReason(items).map(({ reason, tasks }) => (
               <tr key={reason}>
                 <td class="number">{tasks.length}</td>

@@ -1,18 +1,21 @@
-/** What `gantry why` says, as a picture: which nodes refuse the task for what, how much the nearest lacks, and what would help. */
+/**
+ * Shows the result of `gantry why`: how many nodes each filter rejected, what the closest node lacks, and
+ * which changes would let the task run.
+ */
 import { FullnessBar, percent } from './bars.tsx';
 import { shownAmount } from './figures.ts';
 import { Answer } from './parts.tsx';
 import { usePolled } from './polled.ts';
 
 interface Answered {
-  /** Why the explanation may be incomplete. */
+  /** Reasons why the explanation may be incomplete. */
   warnings?: string[];
   message?: string;
-  /** Where nothing else is said. */
+  /** The scheduler's explanation, shown if there is no `message`. */
   explanation?: Explanation;
-  /** Of a queue. */
+  /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];
-  /** Of the scheduler: each has been tried. */
+  /** Changes that let the task fit in the scheduler's simulation. */
   counterfactuals?: { text: string; node: string }[];
 }
 
@@ -26,13 +29,13 @@ interface Explanation {
   };
 }
 
-/** The scheduler tries its ideas on a copy of the whole cell. */
+/** Poll rarely, because each request simulates changes on a copy of the whole cluster. */
 const everyMs = 30_000;
 
 export function Why({ path }: { path: string }) {
   return (
     <section class="why">
-      <h2>Why does it wait?</h2>
+      <h2>Why is it pending?</h2>
       <Answer of={usePolled<Answered>(path, { everyMs })}>
         {({ message, explanation, ideas = [], counterfactuals = [], warnings = [] }) => (
           <>
@@ -73,11 +76,11 @@ function Refusals({ of: { total = 0, rejected = [], closest } }: { of: Explanati
       ))}
       {(closest?.shortages ?? []).map(({ resource, missing, requested }) => {
         const free = Math.max(0, requested - missing);
-        const text = `${shownAmount(resource, free)} free of the ${shownAmount(resource, requested)} it asks for`;
+        const text = `${shownAmount(resource, free)} free, ${shownAmount(resource, requested)} requested`;
         return (
           <div key={resource}>
             <dt>
-              {resource} on {closest?.node}, the nearest
+              {resource} on {closest?.node}, the closest node
             </dt>
             <dd>
               <FullnessBar of={{ resource, part: free / Math.max(1, requested), text }} />

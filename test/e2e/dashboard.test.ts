@@ -107,7 +107,7 @@ it('shows what each container of a task has written', async () => {
   await page.getByRole('button', { name: 'greeter-0-0' }).click();
   await page.getByText('<b>hello</b> from a task', { exact: true }).waitFor();
   await page.getByRole('searchbox', { name: 'Only lines with' }).fill('nobody');
-  await page.getByText('no line has that').waitFor();
+  await page.getByText('no matching lines').waitFor();
   await page.getByRole('searchbox', { name: 'Only lines with' }).fill('');
   await page.getByRole('button', { name: 'other' }).click();
   await page.getByText('hello beside it', { exact: true }).waitFor();

@@ -1,6 +1,6 @@
-/** The part of time that charts and the timeline show, and how it is moved and zoomed. Pure. */
+/** Pure functions that pan and zoom the time range shown by the charts and the timeline. */
 
-/** Milliseconds since 1970. */
+/** A time range in milliseconds since the epoch. */
 export interface Range {
   fromMs: number;
   toMs: number;
@@ -8,7 +8,10 @@ export interface Range {
 
 const leastMs = 5 * 60_000;
 
-/** The keys of a chart: arrows move, + and - zoom. Undefined: the key is for somebody else. */
+/**
+ * Returns the range after a key press: arrow keys pan, + and - zoom, and 0 resets. Returns undefined for any
+ * other key.
+ */
 export function afterKey(key: string, range: Range, whole: Range): Range | undefined {
   const lengthMs = range.toMs - range.fromMs;
   const middleMs = range.fromMs + lengthMs / 2;
@@ -19,13 +22,13 @@ export function afterKey(key: string, range: Range, whole: Range): Range | undef
   return key === '0' ? whole : undefined;
 }
 
-/** As long as before, and never beyond the whole. */
+/** Shifts the range without changing its length, and keeps it within `whole`. */
 export function moved({ fromMs, toMs }: Range, byMs: number, whole: Range): Range {
   const ms = Math.max(whole.fromMs - fromMs, Math.min(byMs, whole.toMs - toMs));
   return { fromMs: fromMs + ms, toMs: toMs + ms };
 }
 
-/** `factor` times as long; what is at `aroundMs` stays where it is. */
+/** Scales the length of the range by `factor`, keeping the time `aroundMs` at the same position. */
 export function zoomed(
   { fromMs, toMs }: Range,
   factor: number,

@@ -1,4 +1,4 @@
-/** What happened, as `gantry timeline` tells it, the latest first. */
+/** Lists the entries of `gantry timeline`, newest first. */
 
 import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
 import { addressOf } from '../address.ts';
@@ -16,7 +16,7 @@ export function Timeline({ items, range }: { items: readonly Happening[]; range:
   return (
     <>
       <h3>
-        What happened {timeText(range.fromMs, form)} to {timeText(range.toMs, form)}
+        Timeline from {timeText(range.fromMs, form)} to {timeText(range.toMs, form)}
       </h3>
       <Table
         head={['Time', 'Object', 'What', 'Details']}
@@ -36,7 +36,7 @@ export function Timeline({ items, range }: { items: readonly Happening[]; range:
       />
       {within.length > mostShown && (
         <p class="quiet">
-          These are the last {mostShown} of {within.length}; choose a shorter time to see others.
+          Showing the last {mostShown} of {within.length}. Select a shorter time range to see the others.
         </p>
       )}
     </>

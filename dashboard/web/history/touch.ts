@@ -1,4 +1,6 @@
-/** Fingers on a chart: one moves it, two zoom. Up and down still scroll the page. */
+/**
+ * Touch gestures on a chart: one finger pans, and two fingers zoom. Vertical swipes still scroll the page.
+ */
 import { moved, type Range, zoomed } from './range.ts';
 
 interface Shown {
@@ -7,7 +9,7 @@ interface Shown {
   choose: (range: Range) => void;
 }
 
-/** Until the returned function is called. */
+/** Adds the touch listeners. Returns a function that removes them. */
 export function followFingers(element: HTMLElement, shown: () => Shown): () => void {
   let start: { range: Range; xs: number[] } | undefined;
   const placesOf = ({ touches }: TouchEvent): number[] =>

@@ -1,19 +1,22 @@
 /**
- * The key that the dashboard's server asks for. That of `gantry dashboard` comes in the printed address, `#key=…`, and is taken out
- * of it; at an API server's `/ui`, it is a token from a login. It is kept in the browser for this origin alone, so that reloaded
- * pages and new tabs have it too.
+ * Stores the key that authenticates requests to the dashboard's server. With `gantry dashboard`, the key
+ * arrives in the URL fragment (`#key=…`) and is then removed from it. At an API server's `/ui`, the key is
+ * the token from a login. It is kept in local storage, so that reloaded pages and new tabs can use it.
  */
 const item = 'key';
 
-/** Whether these pages are an API server's, where people log in. */
+/** Whether an API server serves these pages, in which case users have to log in. */
 export const hasLogin = location.pathname.startsWith('/ui/');
 
-/** Empty before any has come. */
+/** Returns the stored key, or an empty string if there is none. */
 export function currentKey(): string {
   return localStorage.getItem(item) ?? '';
 }
 
-/** Tells this tab as the browser tells the others. Empty: none. */
+/**
+ * Stores the key, or removes it if empty. Dispatches a storage event, which the browser itself sends only to
+ * other tabs.
+ */
 export function keepKey(key: string): void {
   if (key === '') localStorage.removeItem(item);
   else localStorage.setItem(item, key);
@@ -22,12 +25,14 @@ export function keepKey(key: string): void {
 
 function takeKey(): void {
   const [, key] = /^#key=(.+)$/.exec(location.hash) ?? [];
-  // With a login, a link would make its reader somebody else.
+  // Where users log in, ignore a key in the URL: a crafted link could otherwise log the user in to another
+  // account.
   if (key === undefined || hasLogin) return;
   keepKey(key);
   history.replaceState(null, '', '#/');
 }
 
 takeKey();
-// A new address in a tab that shows the dashboard already loads nothing.
+// Opening a new URL in a tab that already shows the dashboard changes only the fragment, and does not reload
+// the page.
 addEventListener('hashchange', takeKey);

@@ -1,4 +1,4 @@
-/** Who looks: the way to log in where nobody has, and her name beside the pages. */
+/** The login form, and the name of the logged-in user in the navigation bar. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { answerTo, Refusal } from '../answer.ts';
@@ -6,7 +6,10 @@ import { usePolled } from '../polled.ts';
 import { currentKey, keepKey } from './key.ts';
 import { beginLogin, logOut } from './provider.ts';
 
-/** The children once there is a key. `problem`: why the login that has just ended gave none. */
+/**
+ * Renders the children if the user is logged in, and otherwise the login form. `problem` is the error of a
+ * login that has just failed.
+ */
 export function LoggedIn({
   problem,
   children,
@@ -72,15 +75,15 @@ function Login({ problem }: { problem: string | undefined }) {
         <button type="submit">Log in with the token</button>
       </form>
       <p class="quiet">
-        <code>kubectl create token ACCOUNT</code> prints one. With a kubeconfig, <code>gantry dashboard</code>{' '}
-        needs none.
+        <code>kubectl create token ACCOUNT</code> prints a token. If you have a kubeconfig,{' '}
+        <code>gantry dashboard</code> needs no login.
       </p>
     </main>
   );
 }
 
 async function logInWithToken(token: string): Promise<void> {
-  const refused = new Error('The cluster does not know this token, or it has ended.');
+  const refused = new Error('The token is invalid or has expired.');
   if (!/^[\x21-\x7e]+$/.test(token)) throw refused;
   await answerTo('/user', {}, token).catch((error: unknown) => {
     throw error instanceof Refusal && error.isUnauthorized ? refused : error;

@@ -1,6 +1,6 @@
 /**
- * A login with an OpenID Connect provider, as far as the browser has a part in it (dashboard/server/login-routes.ts). What it
- * keeps for it, the token that renews a login included, ends with the tab.
+ * The browser's side of an OpenID Connect login (dashboard/server/login-routes.ts). The login state and the
+ * refresh token are in session storage, so they are discarded when the tab closes.
  */
 import { answerTo } from '../answer.ts';
 import { currentKey, keepKey } from './key.ts';
@@ -14,14 +14,17 @@ const begunItem = 'login';
 const renewalItem = 'renewal';
 let renewing: Promise<void> | undefined;
 
-/** Leaves this page for the provider's. */
+/** Redirects the browser to the provider's login page. */
 export async function beginLogin(provider: string): Promise<void> {
   const { address, ...secrets } = await step<{ address: string }>('begin', { provider });
   sessionStorage.setItem(begunItem, JSON.stringify({ ...secrets, provider, hash: location.hash }));
   location.assign(address);
 }
 
-/** Does nothing unless a provider has just sent the browser back. Then the page is again the one where the login began. */
+/**
+ * Completes the login if the provider has just redirected back, and returns to the page where the login
+ * began. Otherwise does nothing.
+ */
 export async function finishLogin(): Promise<void> {
   const { search: query, pathname } = location;
   const begun = take<{ provider: string; hash: string }>(begunItem);
@@ -30,7 +33,9 @@ export async function finishLogin(): Promise<void> {
   if (begun) keep(begun.provider, await step<Tokens>('finish', { ...begun, query }));
 }
 
-/** For a key that was refused: resolves when there is another, or none. Requests that are refused together renew once. */
+/**
+ * Replaces a rejected key with a renewed one, or logs out if that fails. Concurrent calls share one renewal.
+ */
 export async function renewLogin(refused: string): Promise<void> {
   if (currentKey() !== refused) return;
   renewing ??= renew().finally(() => {
@@ -46,7 +51,7 @@ export function logOut(): void {
 
 async function renew(): Promise<void> {
   const renewal = take<{ provider: string; key: string }>(renewalItem);
-  // Another tab may have logged out, or in as somebody else.
+  // Another tab may have logged out, or logged in as a different user.
   if (!renewal || renewal.key !== currentKey()) return logOut();
   const { key: _key, ...asked } = renewal;
   await step<Tokens>('renew', asked).then((tokens) => keep(renewal.provider, tokens), logOut);

@@ -1,4 +1,7 @@
-/** Many nodes at once: a square each, by zone and rack, the darker the fuller. Arrow keys go from one to the next. */
+/**
+ * A map for large clusters: one square per node, grouped by zone and rack, and darker at higher utilization.
+ * Arrow keys move between nodes.
+ */
 import { useRef, useState } from 'preact/hooks';
 import type { MeasuredSeries, Measurements } from '../../../api/kinds/history/measurements.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
@@ -8,7 +11,7 @@ import { nodeState } from '../figures.ts';
 import { usePolled } from '../polled.ts';
 import { type Fill, fills, partOf, racksOf } from './node-places.ts';
 
-/** One value is enough: the latest. */
+/** Requests only the latest sample of each node. */
 const latestPath = '/measurements?of=node&last=3m&step=24h';
 
 export function NodeMap({ nodes }: { nodes: readonly Node[] }) {

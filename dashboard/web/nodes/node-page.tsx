@@ -1,4 +1,4 @@
-/** One node: how it is, what is set aside on it, and for whom. */
+/** The page of a node: its requested resources, history, conditions and tasks. */
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { Actions } from '../actions.tsx';

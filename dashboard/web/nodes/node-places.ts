@@ -1,4 +1,4 @@
-/** Where nodes stand, and how full they are. Pure. */
+/** Pure functions that group nodes by zone and rack, and compute their utilization. */
 import type { Measure, MeasuredSeries } from '../../../api/kinds/history/measurements.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 
@@ -10,12 +10,15 @@ export const fills = {
 } as const satisfies Partial<Record<Measure, string>>;
 export type Fill = keyof typeof fills;
 
-/** Of what the node has for tasks; undefined: nobody has measured it. */
+/**
+ * Returns the used or requested fraction of the node's allocatable resources, or undefined if there is no
+ * sample.
+ */
 export function partOf(series: MeasuredSeries | undefined, fill: Fill): number | undefined {
   const room = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
   if (!series || !room) return undefined;
   const amount = series.values[fill]?.at(-1);
-  // Where nothing runs, nothing is requested.
+  // A node without tasks has no sample for requests, which means zero.
   if (typeof amount !== 'number') return fill.endsWith('Requests') ? 0 : undefined;
   return amount / room;
 }
@@ -31,7 +34,7 @@ export const placeLabels = {
 } as const;
 const collator = new Intl.Collator('en', { numeric: true });
 
-/** In the order in which people count: n2 before n10. Those without a label come last. */
+/** Groups nodes by zone and rack, in natural order (n2 before n10). Nodes without the label come last. */
 export function racksOf(nodes: readonly Node[]): Zone[] {
   const zones = new Map<string, Map<string, Node[]>>();
   const sorted = [...nodes].sort((left, right) => collator.compare(left.metadata.name, right.metadata.name));

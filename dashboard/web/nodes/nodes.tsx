@@ -1,4 +1,4 @@
-/** All machines: how they are, and how much of them is in use. */
+/** The nodes page: the state and utilization of every node. */
 import type { Node } from '../../../api/kinds/resources.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { addressOf } from '../address.ts';
@@ -9,7 +9,7 @@ import { usePolledList } from '../polled.ts';
 import { NodeMap } from './node-map.tsx';
 import { placeLabels } from './node-places.ts';
 
-/** Of more, each is a square of a map. */
+/** Above this number of nodes, the page shows a map of squares instead of tiles. */
 const mostTiles = 60;
 const everyMs = 10_000;
 const properties = [
@@ -37,7 +37,7 @@ export function Nodes() {
   );
 }
 
-/** Each agent is asked what is used now. */
+/** Shows a tile per node with its current usage, which the API server requests from every agent. */
 function NodeTiles({ nodes }: { nodes: readonly Node[] }) {
   const metrics = usePolledList<NodeMetrics>('/apis/metrics.k8s.io/v1beta1/nodes');
   const usage = new Map(metrics.data?.items.map((one) => [one.metadata.name, resourceAmounts(one.usage)]));
@@ -50,7 +50,7 @@ function NodeTiles({ nodes }: { nodes: readonly Node[] }) {
   );
 }
 
-/** Simulated nodes have no usage, and those that cannot be heard tell none. */
+/** `usage` is undefined for simulated and unreachable nodes. */
 function NodeTile({ node, usage }: { node: Node; usage: ResourceAmounts | undefined }) {
   const { name } = node.metadata;
   const state = nodeState(node);

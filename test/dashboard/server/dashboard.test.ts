@@ -79,7 +79,10 @@ const jobs = '/apis/gantry.dev/v1/jobs';
 
 test('everybody gets the pages, but only who has the printed address sees the cluster', async () => {
   expect(await ask('/')).toMatchObject({ status: 200, body: 'the page' });
-  expect(await ask(jobs)).toMatchObject({ status: 401, body: expect.stringContaining('has printed') });
+  expect(await ask(jobs)).toMatchObject({
+    status: 401,
+    body: expect.stringContaining('"gantry dashboard" printed'),
+  });
   expect((await ask(jobs, { authorization: 'Bearer guessed' })).status).toBe(401);
   expect((await ask('/why/default/a')).status).toBe(401);
   expect(await ask(jobs, withKey())).toMatchObject({ status: 200, body: expect.stringContaining('JobList') });

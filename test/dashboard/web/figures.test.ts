@@ -35,7 +35,7 @@ test('tasks that wait are counted by their reason, the most frequent first', () 
   ];
   expect(byReason(tasks).map(({ reason, tasks: those }) => [reason, those.length])).toEqual([
     ['no room', 2],
-    ['not decided yet', 1],
+    ['waiting for the scheduler', 1],
     ['starting', 1],
   ]);
 });
