@@ -1,6 +1,7 @@
 /**
- * `gantry server`: makes this machine the first of a cluster: store, API server, controllers, scheduler, and a node unless
- * told otherwise. Run again, it goes on where it was cut off, and leaves alone what is well.
+ * Implements `gantry server`, which makes this machine the first server of a cluster: store, API server,
+ * controllers, scheduler and, by default, a node. Running it again resumes an interrupted setup and leaves
+ * healthy components running.
  */
 
 import { existsSync } from 'node:fs';
@@ -69,7 +70,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   const { address } = machine;
   const { port = usualServerPort } = machine.server ?? {};
   const url = ownUrl(machine);
-  // This one is waited for: others may answer long before.
+  // Connect only to the local API server, because other servers may respond long before it is ready.
   const { servers: _others, ...config } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
   const client = connect(config);
   const waiting = { home: { ...home, name: machine.cluster }, clock, timeoutMs };
@@ -96,8 +97,10 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   output.out(`gantry and kubectl now use context ${contextName}, in ${context.kubeconfigFile}\n`);
   output.out(`Dashboard: ${url}/ui/\n`);
   const place = port === usualServerPort ? address : hostAndPort(address, port);
-  output.out(`To add a machine, run there:\n\n  gantry join ${place} --token ${token}\n\n`);
-  if (machine.server?.member) output.out("For one more server: 'gantry token create --server'\n");
+  output.out(
+    `To add a node, run this command on the new machine:\n\n  gantry join ${place} --token ${token}\n\n`,
+  );
+  if (machine.server?.member) output.out("To add another server, run 'gantry token create --server'\n");
   if (recovery) await reportRecovery(recovery, context);
   return 0;
 }
@@ -106,7 +109,10 @@ function ownUrl({ address, server }: MachineRecord): string {
   return `https://${hostAndPort(address, server?.port ?? usualServerPort)}`;
 }
 
-/** Refuses to start an etcd member that must not run, and recovers the quorum if the user asked for that. */
+/**
+ * Throws if the local etcd member must not start (removed, disk full, or an interrupted recovery). Runs the
+ * quorum recovery if `--recover-quorum` is set.
+ */
 async function prepareMember(
   known: MachineRecord | undefined,
   options: ServerFlags,
@@ -126,9 +132,9 @@ async function prepareMember(
   if (!known?.server)
     throw new ApiError(
       'Conflict',
-      `this machine is not a server: run '${recoverCommand}' on a surviving one`,
+      `this machine is not a server: run '${recoverCommand}' on a surviving server`,
     );
-  // A wrong flag is refused before anything is stopped.
+  // Validate the flags before stopping anything.
   planServer(known, options, { home, facts: await machineFacts() });
   return recoverQuorum(known, context);
 }
@@ -141,7 +147,7 @@ async function reportRecovery({ copy, lost }: Recovery, { home, output }: Machin
   output.out(`etcd's earlier data is in ${copy}; delete it when you no longer need it.\n`);
 }
 
-/** Writes down what this machine is to be, once it is known that it can be. */
+/** Computes and validates this server's configuration, then saves it to machine.json. */
 async function prepare(options: ServerFlags, context: MachineContext): Promise<MachineRecord> {
   const { home, isRoot, kubeconfigFile } = context;
   const known = await readMachine(home);
@@ -155,7 +161,10 @@ async function prepare(options: ServerFlags, context: MachineContext): Promise<M
   return machine;
 }
 
-/** Throws ApiError when the machine cannot be that. */
+/**
+ * Validates the server's flags and port, and installs the required system packages. Throws ApiError if the
+ * server cannot run here.
+ */
 export async function prepareServer(
   machine: MachineRecord,
   { home, isRoot, installPackages }: Pick<MachineContext, 'home' | 'isRoot' | 'installPackages'>,
@@ -166,7 +175,7 @@ export async function prepareServer(
   await installPackages(packagesOf(machine));
 }
 
-/** Throws ApiError Conflict when another program has the API server's port. */
+/** Throws ApiError Conflict if another program is using the API server's port. */
 async function refuseTakenPort(home: MachineHome, { server }: MachineRecord): Promise<void> {
   const { apiserver } = (await readParts(home)).parts;
   if (!server || (apiserver && isAlive(apiserver)) || (await isPortFree(server.port))) return;

@@ -1,6 +1,6 @@
 /**
- * Has the processes of this machine run: in this process, by systemd, or in the background where there is none. One
- * that runs already is told to read machine.json anew.
+ * Starts this machine's supervisor through systemd, or as a background process where systemd is unavailable.
+ * A supervisor that is already running is signaled to reload machine.json.
  */
 
 import { existsSync, openSync } from 'node:fs';
@@ -24,7 +24,7 @@ export interface StartSetting {
   clock: Clock;
 }
 
-/** Says how they run, for the user. */
+/** Starts or reloads the supervisor. Returns a description for the user of how it is run. */
 export async function startMachine(
   home: MachineHome,
   { installation: own, clock }: StartSetting,
@@ -40,7 +40,10 @@ export async function startMachine(
   return isByUnit ? `systemd's ${unitName}` : `in the background, logs in ${home.logs}`;
 }
 
-/** Machines that tests make are beside the one that systemd looks after. */
+/**
+ * Returns whether systemd manages this machine's supervisor. Machines with a non-default config directory,
+ * such as those in tests, never use systemd.
+ */
 export function usesSystemd({ config }: MachineHome): boolean {
   const isRoot = process.getuid?.() === 0;
   return isRoot && config === usualDirectories.config && existsSync('/run/systemd/system');
@@ -52,8 +55,8 @@ async function startUnit(): Promise<void> {
 }
 
 /**
- * Has a supervisor of the build that machine.json names take over; the processes run on. One in somebody's terminal stays:
- * whoever started that has to do it again.
+ * Replaces the supervisor with one from the release named in machine.json, while the components keep running.
+ * A supervisor running with `--foreground` is not replaced; the user must restart it.
  */
 export async function replaceSupervisor(home: MachineHome, clock: Clock): Promise<void> {
   const { supervisor } = await readParts(home);
@@ -61,7 +64,7 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
   if (!supervisor || supervisor.inForeground || !machine?.release) return;
   const installation = installationOf(machine, { node: process.execPath, dist: '' });
   if (usesSystemd(home)) {
-    // It starts what has ended.
+    // Update the unit first, because systemd restarts the supervisor as soon as it exits.
     await writeFile(unitFile, unitText(home, installation));
     await execa('systemctl', ['daemon-reload']);
   }
@@ -70,13 +73,13 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
   await startMachine(home, { installation, clock });
 }
 
-/** Ends the supervisor and its processes until `startMachine`; containers keep running. */
+/** Stops the supervisor and its components until the next `startMachine`. Containers keep running. */
 export async function stopMachine(home: MachineHome, clock: Clock): Promise<void> {
   if (usesSystemd(home) && existsSync(unitFile)) await execa('systemctl', ['stop', unitName]);
   await endParts(home, clock);
 }
 
-/** Repeatable. */
+/** Stops, disables and deletes the systemd unit. Does nothing if it is not installed. */
 export async function endUnit(): Promise<void> {
   if (!existsSync(unitFile)) return;
   await execa('systemctl', ['disable', '--now', unitName]);

@@ -1,6 +1,6 @@
 /**
- * Where the store of several servers is, for the next one that joins: each tells its own address. Only administrators read
- * it; who has no certificate of the store's authority gains nothing by it.
+ * A ConfigMap that lists the etcd members for servers that join later. Each server publishes its own address.
+ * Only administrators can read it, and it is useless without a certificate from the etcd CA.
  */
 import {
   memberKeyPrefix,
@@ -13,7 +13,7 @@ import type { Client } from '../../client/client.ts';
 import type { StoreMember } from '../etcd/store-member.ts';
 
 export interface StoreDirectory {
-  /** PEM: the root that all members trust. */
+  /** The root certificate of the etcd CA, as PEM. */
   authority: string;
   members: StoreMember[];
 }
@@ -34,7 +34,7 @@ export async function forgetMember(client: Pick<Client, 'patch'>, name: string):
   await client.patch(ConfigMap, metadata, { type: 'merge', body });
 }
 
-/** Throws ApiError Conflict where the servers that are there share no store. */
+/** Reads the etcd member list. Throws ApiError Conflict if the cluster does not run its own etcd. */
 export async function storeDirectory(client: Pick<Client, 'get'>): Promise<StoreDirectory> {
   try {
     const { data = {} } = await client.get(ConfigMap, metadata);
@@ -43,7 +43,7 @@ export async function storeDirectory(client: Pick<Client, 'get'>): Promise<Store
     if (!hasReason(error, 'NotFound')) throw error;
     throw new ApiError(
       'Conflict',
-      "the cluster's first server keeps its data where no other server can join: in files of its own, or in an etcd that was there ('gantry store move' takes them elsewhere)",
+      "other servers cannot join this cluster, because its first server uses the embedded store or an external etcd; use 'gantry store move' to migrate the data",
       {},
       error,
     );

@@ -1,4 +1,7 @@
-/** The processes of this machine, kept running as machine.json says, until they are ended; containers run on. */
+/**
+ * Keeps the components configured in machine.json running until the supervisor is stopped. Stopping it leaves
+ * containers running.
+ */
 
 import { chmod } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
@@ -15,18 +18,24 @@ import { type MachineHome, type MachineRecord, readMachine } from './machine-hom
 import { machineParts, type PartsSetting, rangesOf } from './machine-parts.ts';
 import { checkMembership } from './saved-members.ts';
 
-/** A server signs for itself; its processes read renewed files while they run. */
+/**
+ * How often a server checks whether to renew its own certificates. Components reload renewed files without a
+ * restart.
+ */
 const renewalIntervalMs = 3_600_000;
 const membershipIntervalMs = 5000;
 
 export interface SupervisedMachine {
-  /** Whoever reads in parts.json that it runs may send this process signals: it listens to them by then. */
+  /**
+   * Starts the components and records the supervisor in parts.json. Install signal handlers first, because
+   * other processes may signal the supervisor from then on.
+   */
   start: () => Promise<void>;
-  /** Reads machine.json anew. */
+  /** Reloads machine.json and applies any changes to the components. */
   reload: () => Promise<void>;
-  /** Leaves the processes to the next supervisor. */
+  /** Stops supervising, and leaves the components running for the next supervisor. */
   handOver: () => Promise<void>;
-  /** Ends the processes, the agent first. */
+  /** Stops all components, starting with the node agent. */
   end: () => Promise<void>;
 }
 
@@ -39,12 +48,15 @@ export interface Supervision extends PartsSetting {
 export function superviseMachine(home: MachineHome, supervision: Supervision): SupervisedMachine {
   const { clock, logger } = supervision;
   const self = identify(process.pid);
-  if (!self) throw new Error('this process cannot be identified');
+  if (!self) throw new Error('cannot determine the start time of the supervisor process');
   const parts = async (): Promise<Part[]> => {
     const machine = await readMachine(home);
     return machine ? machineParts(home, machine, supervision) : [];
   };
-  /** Nothing leads addresses of services there. */
+  /**
+   * Returns whether this is a server without a node agent, running as root. Such a machine has no service
+   * proxy to handle Service IPs.
+   */
   const isWithoutAgent = (machine: MachineRecord | undefined): machine is MachineRecord =>
     supervision.isRoot && machine !== undefined && !machine.agent;
   const refuseServices = async (): Promise<void> => {
@@ -52,7 +64,10 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     if (!isWithoutAgent(machine)) return;
     for (const range of rangesOf(machine).services.split(','))
       await refuseServiceAddresses(range).catch((error: unknown) =>
-        logger.warn({ err: error }, 'addresses of services leave this machine by its default route'),
+        logger.warn(
+          { err: error },
+          'cannot block the Service CIDR; traffic to Service IPs will leave through the default route',
+        ),
       );
   };
   const { inForeground = false } = supervision;
@@ -84,7 +99,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       if (!isNews) return;
       logger.error(
         {},
-        "the cluster has removed this etcd member: stopping the server; 'gantry server' says how to join again",
+        "this etcd member was removed from the cluster; stopping the server. Run 'gantry server' for instructions on rejoining",
       );
       supervisor.setParts(await parts());
     },
@@ -93,14 +108,15 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const caRotation = followCaRotation({ home, reload, clock, logger });
   const handOver = async (): Promise<void> => {
     await caRotation.stop();
-    // Not awaited: without a quorum a turn takes seconds, and it starts no process.
+    // Do not wait: without a quorum, an iteration takes seconds, and it never starts a process.
     void membership.stop();
     await renewals.stop();
     await supervisor.stop();
   };
   return {
     start: async () => {
-      // Here, because an upgrade comes here too: logs name the objects of all namespaces.
+      // Restrict the log directory, because logs name objects from all namespaces. Doing it at supervisor
+      // start also covers upgraded machines.
       await chmod(home.logs, 0o700).catch((error: unknown) =>
         logger.warn({ err: error, directory: home.logs }, 'cannot set mode 0700 on the log directory'),
       );

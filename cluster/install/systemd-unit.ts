@@ -1,4 +1,7 @@
-/** The systemd unit of a machine: one for all its processes, whose output goes to the journal. */
+/**
+ * Generates the single systemd unit that runs all of a machine's components and sends their output to the
+ * journal.
+ */
 import { join } from 'node:path';
 import type { Installation } from '../part.ts';
 import type { MachineDirectories } from './machine-home.ts';
@@ -6,7 +9,10 @@ import type { MachineDirectories } from './machine-home.ts';
 export const unitName = 'gantry.service';
 export const unitFile = `/etc/systemd/system/${unitName}`;
 
-/** A stop ends the processes but not the containers: of the unit's control group, systemd signals the supervisor alone. */
+/**
+ * Returns the unit file's contents. With `KillMode=process`, systemd signals only the supervisor, so stopping
+ * the unit stops the components but not the containers.
+ */
 export function unitText({ config, data, run }: MachineDirectories, { node, dist }: Installation): string {
   const words = [node, join(dist, 'cluster/machines/main.js'), config, data, run];
   return `[Unit]

@@ -1,6 +1,6 @@
 /**
- * The image cache that the nodes of a local cluster share. A busybox image made of the machine's own
- * busybox is put there by `up`, so that examples run without a registry.
+ * Seeds the image cache that the nodes of a local cluster share. `gantry up` builds a busybox image from the
+ * host's busybox binary, so that examples run without a registry.
  */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';

@@ -1,11 +1,14 @@
-/** Which local cluster a command means: by its name, by its context, or by what there is. */
+/**
+ * Determines which local cluster a command refers to: from `--name`, from `--context`, or from the clusters
+ * that exist.
+ */
 
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
 import { clusterNames, defaultClusterName } from '../cluster-names.ts';
 import { localClusters } from './cluster-home.ts';
 
-/** Flags of all commands. */
+/** The flags that select a local cluster. */
 export interface ClusterChoice {
   name?: string;
   context?: string;
@@ -17,12 +20,15 @@ export interface ChoiceEnvironment {
   kubeconfigs: readonly string[];
 }
 
-/** For a cluster that may be new. */
+/** Returns the name of the cluster that `gantry up` should start. The cluster need not exist yet. */
 export async function clusterToStart(choice: ClusterChoice, environment: ChoiceEnvironment): Promise<string> {
   return (await clusterGiven(choice, environment)) ?? defaultClusterName;
 }
 
-/** Without a choice: the default one, else that of the current context, else the only one. */
+/**
+ * Returns the name of the existing cluster to act on. Without flags, prefers the default cluster, then the
+ * cluster of the current context, then the only cluster.
+ */
 export async function clusterThere(choice: ClusterChoice, environment: ChoiceEnvironment): Promise<string> {
   const given = await clusterGiven(choice, environment);
   if (given !== undefined) return given;
@@ -40,11 +46,14 @@ async function clusterGiven(
   environment: ChoiceEnvironment,
 ): Promise<string | undefined> {
   if (name !== undefined && context !== undefined)
-    throw new ApiError('BadRequest', '--name and --context both choose a cluster: give one of them');
+    throw new ApiError('BadRequest', '--name and --context both select a cluster; specify only one');
   if (context === undefined) return name;
   const found = withContext(context, await clustersIn(environment), environment);
   if (found !== undefined) return found;
-  throw new ApiError('NotFound', `context ${JSON.stringify(context)} is that of no local cluster here`);
+  throw new ApiError(
+    'NotFound',
+    `context ${JSON.stringify(context)} does not belong to a local cluster on this machine`,
+  );
 }
 
 function withContext(

@@ -1,19 +1,19 @@
 /**
- * Where everything of a local cluster is kept, and what is remembered of it between two commands.
+ * The directory layout and saved state of a local cluster.
  *
- *   $GANTRY_HOME/<name>/          default ~/.gantry/dev
- *     cluster.json                what was asked for: nodes, store, ports, subnet        (ClusterRecord)
- *     parts.json                  what runs: pids with their start times                 (supervisor.ts)
- *     kubeconfig                  the admin's way in
- *     pki/  kubeconfigs/          certificates and the parts' own ways in
- *     logs/<part>.log  audit.log
- *     store/  etcd-<n>/           the data
- *     images/  nodes/<node>/      image cache, tasks' files and logs
- *     machine-providers/          programs that node pools may run
- *     dns-programs/               programs that may set records for certificates
+ *   $GANTRY_HOME/<name>/      default ~/.gantry/dev
+ *     cluster.json            the configuration: nodes, store, ports, subnet (ClusterRecord)
+ *     parts.json              the running components: PIDs and start times (supervisor.ts)
+ *     kubeconfig              the administrator's kubeconfig
+ *     pki/ kubeconfigs/       certificates and component kubeconfigs
+ *     logs/                   <component>.log and audit.log
+ *     store/ etcd-<n>/        the cluster's data
+ *     images/ nodes/<node>/   the image cache, and task files and logs
+ *     machine-providers/      programs that node pools may run to provision nodes
+ *     dns-programs/           programs that may set DNS records for certificate issuance
  *
- * Invariant: nothing of a cluster is kept anywhere else, but for runtime state that must not outlive a
- * reboot, which is under `runDirectory`.
+ * Invariant: a cluster stores nothing elsewhere, except runtime state that must not survive a reboot, which
+ * is under `runDirectory`.
  */
 
 import { existsSync } from 'node:fs';
@@ -31,25 +31,28 @@ import type { Bridge } from './network.ts';
 export interface NodeRecord {
   name: string;
   address: string;
-  /** Of IPv6, beside it; clusters made before there were any have none, and neither have those on machines without. */
+  /** The node's IPv6 address. Unset if the host has no IPv6, or if an earlier version created the cluster. */
   secondAddress?: string;
   port: number;
-  /** Network namespace of the node; absent where the host allows none. */
+  /** The node's network namespace. Unset if the host does not allow creating namespaces. */
   networkNamespace?: string;
-  /** Addresses of its tasks that have a network of their own; known inside the cluster only. */
+  /**
+   * The IPv4 range for the node's tasks that have their own network namespace. It is routable only inside the
+   * cluster.
+   */
   taskCidr?: string;
-  /** The same of IPv6. */
+  /** The IPv6 counterpart of `taskCidr`. */
   secondTaskCidr?: string;
-  /** Of a node that a NodePool has fetched. */
+  /** Set only for a node that a NodePool provisioned. */
   machine?: MachineRecord;
 }
 
 export interface MachineRecord {
-  /** Decides its addresses; no other node of the cluster has it. */
+  /** A number that is unique among the cluster's nodes and determines the node's addresses. */
   index: number;
-  /** Flags of its agent beside those of all nodes, without the dashes. */
+  /** Agent flags for this node, in addition to the cluster-wide ones, without the leading dashes. */
   agentFlags: string[];
-  /** It is being removed: its agent no longer runs. */
+  /** Whether the node is being removed. If so, the supervisor no longer runs its agent. */
   isLeaving?: boolean;
 }
 
@@ -57,7 +60,10 @@ export interface EtcdMember {
   name: string;
   clientPort: number;
   peerPort: number;
-  /** Absent in members that earlier versions created: their data lists the peers with http URLs. */
+  /**
+   * Whether peer traffic uses TLS. Unset for members created by earlier versions, whose data lists the peers
+   * with http URLs.
+   */
   peerTls?: boolean;
 }
 
@@ -67,34 +73,43 @@ export interface ClusterRecord extends ApiServerSettings {
   store: string;
   etcd: EtcdMember[];
   apiPort: number;
-  /** Where the scheduler tells about itself, on 127.0.0.1; clusters made before it did have none. */
+  /** The scheduler's metrics port on 127.0.0.1. Unset in clusters created by earlier versions. */
   schedulerMetricsPort?: number;
-  /** Addresses the API server listens on; the first is the admin's. */
+  /** The addresses that the API server listens on. The administrator's kubeconfig uses the first. */
   apiAddresses: string[];
-  /** Bridge the nodes' namespaces hang on. */
+  /** The bridge that connects the nodes' network namespaces. */
   bridge?: Bridge;
-  /** Addresses of its services, which no other cluster here has; absent: those of every cluster (API server's --service-cidr). */
+  /**
+   * The Service CIDR, which is unique among the clusters on this machine. If unset, the API server's default
+   * `--service-cidr` applies.
+   */
   serviceRange?: string;
   driver: Driver;
-  /** Profile by `spec.schedulerName`; the default one runs also when it is not among them. */
+  /**
+   * Maps each `spec.schedulerName` to a scheduler profile. The default scheduler runs even if it is not
+   * listed.
+   */
   schedulers?: Record<string, string>;
-  /** For every node agent, without the dashes: `cpu-policy=static`. */
+  /** Extra flags for every node agent, without the leading dashes, such as `cpu-policy=static`. */
   agentFlags?: string[];
-  /** Which controllers run; absent: all. */
+  /** The controllers to run. Defaults to all. */
   controllers?: string;
-  /** Directories of this machine that tasks see: `/path`, `/path:rw`. */
+  /** Host directories that tasks can access, as `/path` or `/path:rw`. */
   mounts?: string[];
   nodes: NodeRecord[];
-  /** Where schedulers of Mesos are served, on 127.0.0.1; absent: nowhere. */
+  /** The port on 127.0.0.1 that serves the Mesos scheduler API. If unset, the API is disabled. */
   mesosPort?: number;
-  /** Nodes that are only objects; clusters made before there were any have none. */
+  /**
+   * The number of simulated nodes, which are Node objects without an agent. Unset in clusters created by
+   * earlier versions.
+   */
   simulated?: number;
   /** The user's kubeconfigs that the context was merged into. */
   kubeconfigs?: string[];
 }
 
 export interface ClusterHome extends ClusterNames, SupervisedHome {
-  /** Short, and wiped by a reboot: sockets and runtime state. */
+  /** The directory for sockets and runtime state. Its path is short, and a reboot clears it. */
   runDirectory: string;
   kubeconfigFile: string;
   pki: string;
@@ -138,37 +153,41 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
   };
 }
 
-/** Creates the directories; the top is private, as keys live in it. Agents make those they run in. */
+/**
+ * Creates the cluster's directories. Other users cannot list the top directory, because it contains keys.
+ * Node agents create their own directories.
+ */
 export async function createHome(home: ClusterHome): Promise<void> {
   await mkdir(home.directory, { recursive: true, mode: 0o711 });
   for (const directory of [home.pki, home.kubeconfigs])
     await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const directory of [home.logs, home.images]) await mkdir(directory, { recursive: true });
-  // Logs name the objects of all namespaces. Earlier versions left the directory readable by all.
+  // Restrict the log directory, because logs name objects from all namespaces. Earlier versions left it
+  // world-readable.
   await chmod(home.logs, 0o700);
 }
 
-/** The `store` of a cluster that runs these members itself. */
+/** Returns the store URL for a cluster that runs these etcd members locally. */
 export const localEtcdUrl = (members: readonly EtcdMember[]): string =>
   `etcd://${members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(',')}`;
 
-/** Without those that node pools have fetched. */
+/** Returns the nodes created by `gantry up`, excluding those provisioned by node pools. */
 export const ownNodes = ({ nodes }: ClusterRecord): NodeRecord[] =>
   nodes.filter(({ machine }) => machine === undefined);
 
 export const readRecord = (home: ClusterHome): Promise<ClusterRecord | undefined> =>
   readJson<ClusterRecord>(home.recordFile);
 
-/** The names of those that are kept there. */
+/** Returns the names of the local clusters in `gantryHome`. */
 export async function localClusters(gantryHome: string): Promise<string[]> {
   const entries = await readdir(gantryHome).catch(() => []);
   return entries.filter((entry) => existsSync(join(gantryHome, entry, 'cluster.json')));
 }
 
-/** Says so, and which clusters there are instead. */
+/** Returns the error message for a cluster that does not exist, listing the clusters that do. */
 export async function noSuchCluster({ name, directory }: ClusterHome): Promise<string> {
   const gantryHome = dirname(directory);
   const others = await localClusters(gantryHome);
-  const known = others.length > 0 ? ` (there is ${others.join(', ')}: choose it with --name)` : '';
+  const known = others.length > 0 ? ` (found ${others.join(', ')}; select one with --name)` : '';
   return `there is no cluster '${name}' in ${gantryHome}${known}`;
 }

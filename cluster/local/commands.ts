@@ -1,4 +1,4 @@
-/** `gantry up`, `down` and `status` as functions of their flags: finds the local cluster that the flags select. */
+/** Entry points of `gantry up`, `down` and `status`. Each finds the local cluster that its flags select. */
 import { resolve } from 'node:path';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -61,7 +61,10 @@ export async function status(
   return clusterStatus({ home, clock, output, ...(choice.name === undefined ? { connect } : {}) });
 }
 
-/** Throws ApiError NotFound if `--context` is not the context of a local cluster. */
+/**
+ * Returns the directories of the selected local cluster. Throws ApiError NotFound if `--context` does not
+ * belong to a local cluster.
+ */
 export async function existingHome(choice: ClusterChoice, caller: Caller): Promise<ClusterHome> {
   return homeOf(await clusterThere(choice, choiceEnvironment(caller)), caller);
 }

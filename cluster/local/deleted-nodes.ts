@@ -1,4 +1,7 @@
-/** Nodes of a local cluster that somebody deleted: their agents stay out, until `up` asks for the nodes again. */
+/**
+ * Re-registers deleted nodes of a local cluster. An agent does not register again until it restarts, so
+ * `gantry up` restarts it.
+ */
 import { Node } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -9,8 +12,9 @@ import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 const graceMs = 10_000;
 
 /**
- * Ends those agents of `before` whose nodes are no more; the supervisor starts them again. One that was started since
- * has its node yet to make.
+ * Terminates the agents whose Node no longer exists, so that the supervisor restarts them. Only agents in
+ * `before` (running when the command started) are considered, because a newer agent may not have registered
+ * yet.
  */
 export async function bringBackNodes(
   client: Client,
@@ -18,7 +22,7 @@ export async function bringBackNodes(
   { before, clock }: { before: PartsRecord; clock: Clock },
 ): Promise<void> {
   const present = new Set((await client.list(Node)).items.map(({ metadata }) => metadata.name));
-  // What becomes of the machines of node pools, these decide.
+  // Skip nodes provisioned by node pools, because their pool manages them.
   const agents = ownNodes(record).flatMap(({ name }) =>
     present.has(name) ? [] : (before.parts[`node-${name}`] ?? []),
   );

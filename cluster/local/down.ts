@@ -1,8 +1,8 @@
 /**
- * `gantry down`: ends a cluster and leaves nothing of it: processes, containers, mounts, cgroups,
- * namespaces, the context in the user's kubeconfig, and (unless kept) its store. The data of persistent volumes
- * is deleted only on request (kept-volumes.ts). Only what was recorded is
- * touched, and processes only if pid and start time still match.
+ * Implements `gantry down`, which stops a local cluster and removes its processes, containers, mounts,
+ * cgroups, network namespaces, kubeconfig context and (without `--keep-data`) its store. Persistent volume
+ * data is deleted only on request (retained-volumes.ts). Only recorded resources are touched, and a process
+ * only if its PID and start time still match.
  */
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -19,7 +19,7 @@ import { withMachineLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
 import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './parts.ts';
 
-/** Of containers whose data stay: most programs write what they have when they are told to end. */
+/** The termination grace period for containers whose data is retained, so that they can flush it. */
 const containerGraceMs = 5000;
 
 export interface DownOptions {
@@ -36,7 +36,10 @@ export interface DownContext {
   output: Output;
 }
 
-/** Not while an `up` prepares one: what that makes next would stay. */
+/**
+ * Removes the cluster while holding the machine lock, so that a concurrent `gantry up` cannot leave resources
+ * behind.
+ */
 export function down(options: DownOptions, context: DownContext): Promise<number> {
   return withMachineLock(context.clock, () => removeCluster(options, context));
 }
@@ -48,7 +51,7 @@ async function removeCluster(
   if (keepData && deleteVolumes)
     throw new ApiError(
       'BadRequest',
-      '--keep-data and --delete-volumes contradict each other; give one of them',
+      '--keep-data and --delete-volumes are mutually exclusive; specify only one',
     );
   const record = await readRecord(home);
   if (!record) {
@@ -56,7 +59,7 @@ async function removeCluster(
     return 0;
   }
   const steps = new Steps(4, output, clock);
-  await steps.run('end the parts', async (note) => note(await endParts(home, clock)));
+  await steps.run('stop the components', async (note) => note(await endParts(home, clock)));
   await steps.run('remove containers', async () => {
     const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
     await Promise.all(
@@ -86,7 +89,7 @@ async function removeCluster(
   return 0;
 }
 
-/** Other clusters may have theirs in it. */
+/** Removes the directory only if it is empty, because other clusters may have subdirectories in it. */
 async function removeIfEmpty(directory: string): Promise<void> {
   await rmdir(directory).catch(() => undefined);
 }

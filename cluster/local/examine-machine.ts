@@ -1,4 +1,7 @@
-/** What this machine can do: system packages, the driver its nodes can have, namespaces. */
+/**
+ * Detects which runtime driver and network isolation the host supports, and installs the required system
+ * packages.
+ */
 
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Driver } from '../host/driver.ts';
@@ -10,7 +13,7 @@ export interface Machine {
   driver: Driver;
   /** Whether each node has a network namespace. */
   namespaces: boolean;
-  /** Why something is not as good as it could be; for the user. */
+  /** Warnings for the user about features that are unavailable on this host. */
   remarks: string[];
 }
 
@@ -18,7 +21,7 @@ export interface MachineWishes {
   options: UpOptions;
   /** Whether there will be any nodes. */
   hasNodes: boolean;
-  /** cluster/system-packages.sh */
+  /** The path of cluster/system-packages.sh. */
   packagesScript: string;
 }
 

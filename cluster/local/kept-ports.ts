@@ -1,6 +1,7 @@
 /**
- * The ports of a running cluster stay reserved (ports.ts), so that no other cluster takes one while the part that listens on it
- * is started again. `up` holds them until its parts listen; from then on the supervisor does.
+ * Holds the port reservations (ports.ts) of a running cluster, so that another cluster cannot take a port
+ * while its component restarts. `gantry up` holds the reservations until the components listen, and the
+ * supervisor holds them afterwards.
  */
 import type { Socket } from 'node:dgram';
 import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
@@ -11,7 +12,10 @@ import type { ClusterRecord } from './cluster-home.ts';
 export class KeptPorts {
   readonly #sockets = new Map<number, Socket>();
 
-  /** These and no others. Those that somebody else has reserved are tried again the next time. */
+  /**
+   * Reserves exactly these ports and releases all others. A port that another process has reserved is retried
+   * on the next call.
+   */
   async keep(ports: readonly number[]): Promise<void> {
     for (const [port, socket] of this.#sockets) {
       if (ports.includes(port)) continue;
@@ -25,7 +29,9 @@ export class KeptPorts {
   }
 }
 
-/** Those in the machine's own network, where other clusters have theirs. */
+/**
+ * Returns the cluster's ports in the host network namespace, where they could conflict with other clusters.
+ */
 export function machinePorts({
   apiPort,
   schedulerMetricsPort,
@@ -42,7 +48,10 @@ export function machinePorts({
   ].filter((port) => port !== undefined);
 }
 
-/** Whether the part listens there, or nobody does and the port is kept for it. */
+/**
+ * Returns whether the named component listens on the port, or the port is free but still reserved for that
+ * component.
+ */
 export async function partHasPort(
   { supervisor, parts }: PartsRecord,
   name: string,

@@ -1,11 +1,11 @@
 /**
- * Volume data that outlives `gantry down`. It moves out of the cluster's directory, so that the next `gantry up`
- * starts a new cluster with any flags:
+ * Retains persistent volume data after `gantry down`. The data is moved out of the cluster's directory, so
+ * that the next `gantry up` can create a new cluster with any flags:
  *
  *   $GANTRY_HOME/<name>.volumes/<time>/<volume>/       the data
- *   $GANTRY_HOME/<name>.volumes/<time>/<volume>.json   a manifest that gives it to a claim of the same name
+ *   $GANTRY_HOME/<name>.volumes/<time>/<volume>.json   a manifest that binds it to a claim of the original name
  *
- * Invariant: a `down` that was interrupted continues in the same directory.
+ * Invariant: rerunning an interrupted `gantry down` uses the same directory.
  */
 
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
@@ -22,7 +22,7 @@ export interface NodeVolume extends StoredVolume {
   node: string;
 }
 
-/** Also of nodes that the record no longer lists. */
+/** Lists the volumes stored on all nodes, including nodes that cluster.json no longer lists. */
 export async function clusterVolumes(home: ClusterHome): Promise<NodeVolume[]> {
   const nodes = await readdir(home.path('nodes')).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return [];
@@ -34,7 +34,10 @@ export async function clusterVolumes(home: ClusterHome): Promise<NodeVolume[]> {
   return volumes;
 }
 
-/** Moves the data of all volumes. Gives the text that tells the user where it is; '' when there is none. */
+/**
+ * Moves all volume data out of the cluster's directory. Returns a message that tells the user where the data
+ * is, or an empty string if there are no volumes.
+ */
 export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
   const volumes = await clusterVolumes(home);
   if (volumes.length === 0) return '';
@@ -45,12 +48,13 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
   for (const volume of volumes) {
-    // The machines of node pools do not come back, and every node of a local cluster sees the directory.
+    // Nodes from node pools will not exist in the next cluster, so assign their volumes to the first regular
+    // node. Every local node can access the directory.
     const node = own.includes(volume.node) ? volume.node : (own[0] ?? volume.node);
     const moved = { ...volume, node, path: join(directory, volume.name) };
     const manifest = manifestOf(moved);
     if (manifest) await writeFile(`${moved.path}.json`, `${JSON.stringify(manifest, null, 2)}\n`);
-    // Unlike rename(2), mv also crosses file systems, with owners and modes.
+    // Use mv because, unlike rename(2), it works across file systems and preserves owners and modes.
     await runCommand('mv', ['-T', volume.path, moved.path]);
     kept.push(moved);
   }
@@ -61,7 +65,10 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
 }
 
-/** The claim is created too: a task that came with it could otherwise get a new, empty volume first. */
+/**
+ * Returns a manifest with the PersistentVolume and its claim. The claim is included because otherwise a claim
+ * applied together with a task could be bound to a new, empty volume first.
+ */
 function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
   if (!spec?.claimRef) return undefined;
   const { accessModes, capacity, storageClassName = '' } = spec;
@@ -87,7 +94,7 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
       apiVersion: 'v1',
       kind: 'PersistentVolumeClaim',
       metadata: claim,
-      // The default class stays out, so that applying a claim that names none changes nothing.
+      // Omit the default storage class, so that applying the user's claim without a class causes no change.
       spec: {
         accessModes,
         resources: { requests: capacity },

@@ -1,9 +1,9 @@
 /**
- * What a cluster takes on the machine beside its directory, by name: run directory, control group, bridge
- * and network namespaces. The names carry a digest of the directory, so clusters of one name in different
- * homes do not meet.
+ * Checks for name conflicts in the host resources that a local cluster uses: run directory, cgroup, bridge
+ * and network namespaces. The names include a digest of the cluster's directory, so clusters with the same
+ * name under different $GANTRY_HOMEs do not collide.
  *
- * Invariant: what is there under such a name before the cluster's record says so is not touched.
+ * Invariant: an existing resource that cluster.json does not list is never modified.
  */
 import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -12,7 +12,10 @@ import type { ClusterHome, ClusterRecord } from './cluster-home.ts';
 import { hasLink, namespacePath } from './network.ts';
 import { clusterCgroup } from './parts.ts';
 
-/** Throws Conflict when the plan would take something that is there already and was not taken by this cluster. */
+/**
+ * Throws ApiError Conflict if the planned cluster needs a host resource that already exists and does not
+ * belong to this cluster.
+ */
 export async function refuseTakenNames(
   home: ClusterHome,
   known: ClusterRecord | undefined,
@@ -26,8 +29,8 @@ export async function refuseTakenNames(
   if (taken.length === 0) return;
   throw new ApiError(
     'Conflict',
-    `cluster ${home.name} needs ${taken.join(', ')}, there already and not recorded in ${home.recordFile}: ` +
-      `it was perhaps left by a cluster whose directory was removed without 'gantry down'. Remove it, or choose another --name`,
+    `cluster ${home.name} needs ${taken.join(', ')}, which already exists but is not recorded in ${home.recordFile}. ` +
+      `It may be left over from a cluster whose directory was removed without 'gantry down'. Remove it, or choose another --name`,
   );
 }
 

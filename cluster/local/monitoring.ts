@@ -1,6 +1,6 @@
 /**
- * `gantry up --monitoring`: Prometheus and Alertmanager as jobs of the cluster, with the configuration and the alerts of
- * docs/examples/monitoring. They are the machine's own programs.
+ * Implements `gantry up --monitoring`, which runs Prometheus and Alertmanager as jobs, with the configuration
+ * and alerts from docs/examples/monitoring. The jobs run the binaries installed on the host.
  */
 import { constants } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
@@ -13,33 +13,39 @@ import type { Client } from '../../client/client.ts';
 
 const namespace = 'monitoring';
 const programs = ['prometheus', 'prometheus-alertmanager'];
-/** Tasks without an image see these, and no others. */
+/** The only program directories that are visible to tasks without an image. */
 const programDirectories = ['/usr/local/bin', '/usr/bin', '/bin'];
 const installLine = 'apt-get install -y --no-install-recommends prometheus prometheus-alertmanager';
 
-/** Throws an ApiError that says what to do about it when they cannot run here. */
+/**
+ * Checks that Prometheus and Alertmanager can run on this host. Otherwise throws an ApiError that explains
+ * the fix.
+ */
 export async function requireMonitoring({ namespaces }: { namespaces: boolean }): Promise<void> {
   if (!namespaces)
     throw new ApiError(
       'BadRequest',
-      '--monitoring needs nodes with networks of their own: run it as root on Linux, with --nodes',
+      '--monitoring requires nodes with their own network namespaces; run it as root on Linux, with --nodes',
     );
   for (const program of programs) {
     const tries = programDirectories.map((directory) => access(join(directory, program), constants.X_OK));
     await Promise.any(tries).catch(() => {
-      throw new ApiError('ServiceUnavailable', `there is no program ${program}; install it:  ${installLine}`);
+      throw new ApiError(
+        'ServiceUnavailable',
+        `${program} is not installed; install it with: ${installLine}`,
+      );
     });
   }
 }
 
 export interface MonitoringPlan {
-  /** Of docs/examples/monitoring. */
+  /** The path of docs/examples/monitoring. */
   directory: string;
   nodes: readonly string[];
   client: Client;
 }
 
-/** All objects, as a manifest. */
+/** Returns a YAML manifest with all monitoring objects. */
 export async function monitoringManifest({ directory, nodes, client }: MonitoringPlan): Promise<string> {
   const read = (name: string): Promise<string> => readFile(join(directory, name), 'utf8');
   const [config, rules, alertmanager] = await Promise.all(
@@ -47,13 +53,14 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
   );
   const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
     .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
-    // Its image is somewhere else, and jobs.yaml stands in for it.
+    // Skip the example's StatefulSet, because its image needs a registry. jobs.yaml replaces it.
     .filter(({ kind }) => kind !== 'StatefulSet');
   const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
   const all = [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } },
     configMap('prometheus', prometheusData),
-    // Once it is there it is the user's: it says who gets the alerts.
+    // Never overwrite an existing Alertmanager configuration, because the user edits it to set the alert
+    // receivers.
     ...((await exists(client, ConfigMap, 'alertmanager'))
       ? []
       : [configMap('alertmanager', { 'alertmanager.yml': alertmanager })]),
@@ -87,8 +94,9 @@ interface PrometheusConfig {
 }
 
 /**
- * Debian builds Prometheus without the discovery of Kubernetes. Of a local cluster everything but its pods is known beforehand,
- * and told with the labels that the discovery would give.
+ * Replaces Kubernetes service discovery in a Prometheus configuration with static targets, because Debian
+ * builds Prometheus without it. All targets of a local cluster except pods are known in advance, and get the
+ * labels that discovery would add.
  */
 export function withKnownTargets(text: string, nodes: readonly string[]): string {
   const config = parse(text) as PrometheusConfig;
@@ -114,7 +122,10 @@ export function withKnownTargets(text: string, nodes: readonly string[]): string
   });
 }
 
-/** `prometheus is at http://10.200.3.11:9090`, a line each; undefined while one of them has no endpoint yet. */
+/**
+ * Returns one line per service, such as `prometheus is at http://10.200.3.11:9090`. Returns undefined until
+ * both services have an endpoint.
+ */
 export async function monitoringAddresses(client: Client): Promise<string | undefined> {
   const { items } = await client.list(EndpointSlice, { namespace });
   const lines = ['prometheus', 'alertmanager'].map((name) => {

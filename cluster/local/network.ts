@@ -1,9 +1,9 @@
 /**
- * The network of a local cluster: one bridge, and per node a network namespace with one veth to it, so
- * that every node has an address and ports of its own. Needs root on Linux.
+ * Sets up the network of a local cluster: one bridge, and a network namespace per node that is connected to
+ * it by a veth pair. This gives each node its own address and ports. Requires root on Linux.
  *
- * Nothing on the machine's own interfaces is touched: no forwarding, no filter rules, no NAT. It has one route, to the
- * addresses of services (routes.ts).
+ * The host's own interfaces are not changed: no forwarding, filter rules or NAT. The host gets one route, to
+ * the Service CIDR (routes.ts).
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -12,17 +12,23 @@ import { ApiError } from '../../api/meta/api-error.ts';
 
 export interface Bridge {
   device: string;
-  /** The first three bytes, such as "10.201.7". */
+  /** The first three octets of the bridge's /24 subnet, such as "10.201.7". */
   subnet: string;
-  /** The machine's own address on it. */
+  /** The host's address on the bridge. */
   address: string;
-  /** The first 48 bits of all IPv6 addresses of the cluster, such as "fd3a:17c0:2be5"; absent: it has none. */
+  /**
+   * The /48 prefix of the cluster's IPv6 addresses, such as "fd3a:17c0:2be5". Unset if the cluster has no
+   * IPv6.
+   */
   prefix?: string;
 }
 
 const namespaceDirectory = '/var/run/netns';
 
-/** Undefined when nodes can have namespaces of their own here, else why not. */
+/**
+ * Returns the reason why nodes cannot have their own network namespaces on this host, or undefined if they
+ * can.
+ */
 export async function networkNamespacesProblem(): Promise<string | undefined> {
   if (process.platform !== 'linux') return 'this is not Linux';
   if (process.getuid?.() !== 0) return 'not root';
@@ -32,11 +38,14 @@ export async function networkNamespacesProblem(): Promise<string | undefined> {
     await ip('netns', 'delete', probe);
     return undefined;
   } catch (error) {
-    return `network namespaces cannot be made: ${(error as Error).message}`;
+    return `cannot create network namespaces: ${(error as Error).message}`;
   }
 }
 
-/** A /24 out of 10.200.0.0/13 that no route of this machine covers; the same cluster tries the same one first. */
+/**
+ * Chooses a bridge with a /24 from 10.200.0.0/13 that no host route uses. The search starts at a subnet
+ * derived from the cluster's name, so the choice is usually stable.
+ */
 export async function chooseBridge(machineName: string): Promise<Bridge> {
   const routes = JSON.parse((await ip('-json', 'route', 'show')).stdout) as { dst: string }[];
   const taken = new Set(routes.map(({ dst }) => dst.split('.').slice(0, 3).join('.')));
@@ -52,10 +61,13 @@ export async function chooseBridge(machineName: string): Promise<Bridge> {
         ...(hasIpv6() ? { prefix: prefixOf(digest) } : {}),
       };
   }
-  throw new ApiError('ServiceUnavailable', 'no free /24 left in 10.200.0.0/13 for the bridge of the cluster');
+  throw new ApiError(
+    'ServiceUnavailable',
+    "cannot create the cluster's bridge: no free /24 left in 10.200.0.0/13",
+  );
 }
 
-/** Whether the kernel has IPv6, and new links get addresses of it. */
+/** Returns whether the kernel supports IPv6 and enables it on new interfaces. */
 function hasIpv6(): boolean {
   return ['all', 'default'].every((links) => {
     const file = `/proc/sys/net/ipv6/conf/${links}/disable_ipv6`;
@@ -63,7 +75,7 @@ function hasIpv6(): boolean {
   });
 }
 
-/** Of addresses that are nobody else's (RFC 4193): 40 bits by chance make it so. */
+/** Derives a unique local IPv6 prefix (RFC 4193) from 40 pseudo-random bits of the digest. */
 function prefixOf(digest: Buffer): string {
   const [first, ...others] =
     digest
@@ -73,12 +85,18 @@ function prefixOf(digest: Buffer): string {
   return [`fd${first}`, ...others].map((group) => group.replace(/^0{1,3}/, '')).join(':');
 }
 
-/** Of the machine (1) or a node on the bridge. */
+/**
+ * Returns the IPv6 address on the bridge that ends in `last` (1 for the host), or undefined if the cluster
+ * has no IPv6.
+ */
 export function ipv6AddressOf({ prefix }: Bridge, last: number): string | undefined {
   return prefix && `${prefix}::${last}`;
 }
 
-/** For services of type LoadBalancer: no node has one of these (planNode). */
+/**
+ * Returns the address pool for Services of type LoadBalancer. `planNode` never assigns these addresses to
+ * nodes.
+ */
 export function balancerAddresses({ subnet, prefix }: Pick<Bridge, 'subnet' | 'prefix'>): string {
   return `${subnet}.200-${subnet}.249${prefix ? `,${prefix}::200-${prefix}::249` : ''}`;
 }
@@ -97,7 +115,10 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
   );
 }
 
-/** Not from /sys/class/net: that shows the network namespace of the process that mounted it, which differs under `nsenter --net`. */
+/**
+ * Returns whether a network interface exists. Reads /proc instead of /sys/class/net, which shows the network
+ * namespace of the process that mounted it and is therefore wrong under `nsenter --net`.
+ */
 export function hasLink(device: string): boolean {
   const lines = readFileSync('/proc/self/net/dev', 'utf8').split('\n');
   return lines.some((line) => line.trimStart().startsWith(`${device}:`));
@@ -107,7 +128,10 @@ export function namespacePath(namespace: string): string {
   return `${namespaceDirectory}/${namespace}`;
 }
 
-/** Idempotent. The namespace's interface is eth0, its peer hangs on the bridge. `addresses`: one, or also one of IPv6. */
+/**
+ * Creates a node's network namespace if it is missing, with an eth0 interface whose veth peer is attached to
+ * the bridge. Takes an IPv4 address and optionally an IPv6 address.
+ */
 export async function ensureNamespace(
   namespace: string,
   [address, second]: readonly [string, string?],
@@ -119,8 +143,9 @@ export async function ensureNamespace(
   try {
     await ip('link', 'add', peer, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
     await ip('link', 'set', peer, 'master', bridge.device, 'up');
-    // This machine's connections to services come in by a node, and go on to whichever has the task. As on most
-    // machines, everybody may ping. Nobody asks for a second whether somebody else has an address, and one stays while the link is down.
+    // Enable forwarding, because the host's connections to Services enter through one node and may continue
+    // to another. Allow unprivileged ping, as most distributions do. For IPv6, skip duplicate address
+    // detection (it takes a second) and keep addresses while the link is down.
     const settings = ['net.ipv4.ip_forward=1', 'net.ipv4.ping_group_range=0 2147483647'];
     const ofLink = ['accept_dad=0', 'keep_addr_on_down=1'].map((each) => `net.ipv6.conf.eth0.${each}`);
     if (second) settings.push('net.ipv6.conf.all.forwarding=1', ...ofLink);
@@ -136,14 +161,14 @@ export async function ensureNamespace(
   }
 }
 
-/** The end on the bridge of the veth into the namespace. */
+/** Returns the name of the bridge-side end of a namespace's veth pair. */
 function peerOf(namespace: string): string {
   return `gt${createHash('sha256').update(namespace).digest('hex').slice(0, 10)}`;
 }
 
 /**
- * The veth goes first: the kernel takes a namespace apart some time after its removal, and the name of a veth that is
- * still there cannot be given to the next.
+ * Removes a node's network namespace. The veth is deleted first, because the kernel tears down namespaces
+ * asynchronously and the veth's name cannot be reused until then.
  */
 export async function removeNamespace(namespace: string): Promise<void> {
   const peer = peerOf(namespace);
@@ -159,7 +184,7 @@ async function ip(...args: string[]): Promise<{ stdout: string }> {
   return run(args);
 }
 
-/** Commands of `ip`, a line each. */
+/** Runs `ip -batch` with one command per line. */
 export async function ipBatch(args: string[], lines: string): Promise<void> {
   await run([...args, '-batch', '-'], lines);
 }

@@ -1,9 +1,9 @@
 /**
- * Nodes of a local cluster that node pools fetch and return: agents like those of `up`, parts of the same supervisor, with
- * the resources that the pool's template says.
+ * Provisions and deprovisions local cluster nodes for node pools. Each is a node agent like those of `gantry
+ * up`, run by the same supervisor, with the resources from the pool's template.
  *
- * Invariant: a node is in the cluster's record from before anything of it is made until all of it is removed, so that
- * either call can be repeated, and `down` leaves nothing.
+ * Invariant: a node is listed in cluster.json from before its first resource is created until its last is
+ * removed. Both operations can therefore be retried, and `gantry down` leaves nothing behind.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,15 +31,21 @@ interface Place {
   clock: Clock;
 }
 
-/** `up` gives its own nodes those up to 100; addresses behind the last are for services (balancerAddresses). */
+/**
+ * The range of node indexes for node pools. `gantry up` uses indexes up to 100, and addresses above this
+ * range are for load balancers (`balancerAddresses`).
+ */
 const firstIndex = 101;
 const lastIndex = 189;
-/** Of an agent that is told to end. */
+/** How long to wait for a node agent to exit. */
 const endsWithinMs = 30_000;
 const lookEveryMs = 50;
 const containerGraceMs = 5_000;
 
-/** Once it is a part, the supervisor keeps it running. */
+/**
+ * Provisions a node: adds it to cluster.json, creates its certificates and network, and signals the
+ * supervisor to run its agent.
+ */
 export function fetchMachine(request: MachineRequest, { home, clock }: Place): Promise<void> {
   return withMachineLock(clock, async () => {
     const record = await runningRecord(home);
@@ -58,14 +64,20 @@ export function fetchMachine(request: MachineRequest, { home, clock }: Place): P
   });
 }
 
-/** Ends its agent and whatever that has left, and forgets it. */
+/**
+ * Deprovisions a node: stops its agent, removes its containers, network and files, and deletes it from
+ * cluster.json.
+ */
 export function returnMachine({ machine: name }: MachineRequest, { home, clock }: Place): Promise<void> {
   return withMachineLock(clock, async () => {
     const record = await runningRecord(home);
     const node = record.nodes.find((one) => one.name === name);
     if (!node) return;
     if (!node.machine)
-      throw new ApiError('Conflict', `${name} is a node of 'gantry up', which is not returned`);
+      throw new ApiError(
+        'Conflict',
+        `cannot deprovision ${name}: it was created by 'gantry up', not by a node pool`,
+      );
     const leaving = { ...node, machine: { ...node.machine, isLeaving: true } };
     const others = record.nodes.filter((one) => one !== node);
     await writeJson(home.recordFile, { ...record, nodes: [...others, leaving] });
@@ -90,14 +102,17 @@ export function returnMachine({ machine: name }: MachineRequest, { home, clock }
   });
 }
 
-/** Of a cluster that was taken down meanwhile, nothing may be made again. */
+/**
+ * Reads cluster.json, and throws if the cluster is not running. This prevents recreating resources after
+ * `gantry down`.
+ */
 async function runningRecord(home: ClusterHome): Promise<ClusterRecord> {
   const record = await readRecord(home);
   const { supervisor } = await readParts(home);
   if (record && supervisor && isAlive(supervisor)) return record;
   throw new ApiError(
     'ServiceUnavailable',
-    `cluster ${home.name} does not run: 'gantry up --name ${home.name}'`,
+    `cluster ${home.name} is not running; start it with 'gantry up --name ${home.name}'`,
   );
 }
 
@@ -110,7 +125,10 @@ async function planMachine(
   const free = Array.from({ length: lastIndex - firstIndex + 1 }, (_, at) => firstIndex + at);
   const index = free.find((one) => !taken.has(one));
   if (index === undefined)
-    throw new ApiError('ServiceUnavailable', `this machine has ${free.length} nodes of pools already`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `this cluster already has the maximum of ${free.length} nodes from node pools`,
+    );
   const planned = await planNode({ home, ports, bridge }, index, name);
   const given = record.agentFlags?.find((flag) => flag.startsWith('labels='))?.slice('labels='.length);
   const own = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
@@ -123,7 +141,10 @@ async function planMachine(
   return node;
 }
 
-/** With what agents keep back, so that tasks can have what the template says. */
+/**
+ * Returns the agent's `capacity` value: the template's resources plus what the agent reserves, so that the
+ * allocatable resources match the template.
+ */
 function capacityFor(wanted: MachineRequest['resources'], args: readonly string[]): string {
   const { reserves, thresholds } = parseFlags(args);
   const amounts = resourceAmounts(wanted);
@@ -136,7 +157,7 @@ function capacityFor(wanted: MachineRequest['resources'], args: readonly string[
 async function tellSupervisor(home: ClusterHome): Promise<void> {
   const { supervisor } = await readParts(home);
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
-  throw new ApiError('ServiceUnavailable', `the supervisor of cluster ${home.name} does not run`);
+  throw new ApiError('ServiceUnavailable', `the supervisor of cluster ${home.name} is not running`);
 }
 
 async function untilEnded(home: ClusterHome, { part, clock }: { part: string; clock: Clock }): Promise<void> {
@@ -147,7 +168,7 @@ async function untilEnded(home: ClusterHome, { part, clock }: { part: string; cl
     if (clock.monotonicMs() > deadline)
       throw new ApiError(
         'Timeout',
-        `${part} (pid ${running.pid}) did not end within ${endsWithinMs / 1000} s`,
+        `${part} (pid ${running.pid}) did not exit within ${endsWithinMs / 1000} s`,
       );
     await sleep(clock, lookEveryMs);
   }

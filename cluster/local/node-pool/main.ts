@@ -1,4 +1,7 @@
-/** Process entry of `local-machine`: `main.js <cluster> <gantry home>`, with a request of a node pool on its standard input. */
+/**
+ * Entry point of the `local-machine` node pool provider: `main.js <cluster> <gantry home>`. Reads the node
+ * pool's request as JSON from standard input.
+ */
 import { text } from 'node:stream/consumers';
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
@@ -21,7 +24,7 @@ async function main(): Promise<void> {
     await act(request, { home, clock: systemClock });
     return;
   }
-  // Its node is all there is of it, and deleted by who returns it.
+  // A simulated machine consists only of its Node object, which the caller deletes.
   if (request.do === 'release') return;
   const client = connect(await loadClusterConfig([home.kubeconfigFile]));
   await createSimulatedMachine(client, request);

@@ -1,11 +1,17 @@
-/** The program by which node pools of a local cluster get nodes on this machine: `provision: {command: [local-machine]}`. */
+/**
+ * Installs the provider program with which node pools of a local cluster create nodes on this host:
+ * `provision: {command: [local-machine]}`.
+ */
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterHome } from '../cluster-home.ts';
 
 const programName = 'local-machine';
 
-/** Whoever wants to try programs of their own puts them beside it. */
+/**
+ * Writes the `local-machine` script to the cluster's machine-providers directory. Users can add their own
+ * provider programs there.
+ */
 export async function installProvider(home: ClusterHome, root: string): Promise<void> {
   await mkdir(home.machineProviders, { recursive: true, mode: 0o755 });
   const entry = join(root, 'dist/cluster/pool/main.js');

@@ -108,10 +108,10 @@ describe('a server', () => {
     joins({ ...ipv4, ...ipv6 }, ['IPv4'], a, b);
     joins({ ...ipv4, ...ipv6 }, ['IPv6'], b, a);
     expect(() => joins({ ...ipv4, ...ipv6 }, ['IPv4'], a)).toThrow(
-      'addresses of IPv4 and IPv6: say one of each',
+      'uses IPv4 and IPv6; pass --address with one address',
     );
-    expect(() => joins({ ...ipv4, ...ipv6 }, ['IPv4'], b, a)).toThrow('in this order');
-    expect(() => joins(ipv6, ['IPv6'], a)).toThrow('the cluster has addresses of IPv6');
+    expect(() => joins({ ...ipv4, ...ipv6 }, ['IPv4'], b, a)).toThrow('in that order');
+    expect(() => joins(ipv6, ['IPv6'], a)).toThrow('the cluster uses IPv6');
   });
 
   it('does not become another cluster, node, or a server of a cluster that it only runs tasks for', () => {
