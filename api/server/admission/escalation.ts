@@ -1,6 +1,7 @@
 /**
- * Nobody gives away what they do not have: who writes a role must have all it allows, and who binds one too, in the
- * namespace it is for. The verbs `escalate` and `bind` on the role are the way around, as in Kubernetes.
+ * Prevents privilege escalation through RBAC. A user who writes or binds a role must already hold every
+ * permission in it, in the namespace where it applies. As in Kubernetes, the `escalate` and `bind` verbs on
+ * the role lift this restriction.
  */
 
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
@@ -16,10 +17,13 @@ import { sameJson } from '../objects/object-bytes.ts';
 const roles: readonly string[] = [names.Role.kind, names.ClusterRole.kind];
 const bindings: readonly string[] = [names.RoleBinding.kind, names.ClusterRoleBinding.kind];
 const all: PolicyRule = { verbs: ['*'], apiGroups: ['*'], resources: ['*'] };
-/** Its writer is asked about each single thing a role allows. */
+/**
+ * The maximum number of individual permissions (verb, resource and name combinations) in a role. Each one
+ * needs a separate authorization check of the user.
+ */
 const maxParts = 10_000;
 
-/** Throws ApiError Forbidden. */
+/** Throws ApiError Forbidden if a role or binding would grant permissions that the user does not hold. */
 export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): void {
   const { kind } = call.served.kind;
   if (old && sameJson(withoutUpkeep(old), withoutUpkeep(object))) return;
@@ -27,7 +31,10 @@ export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): voi
   if (bindings.includes(kind)) admitBinding(call, object as unknown as RoleBinding);
 }
 
-/** All but what the garbage collector writes. Labels count: other roles take in those that have the right ones. */
+/**
+ * Returns the object without the metadata that the garbage collector changes. Labels are retained because
+ * they determine role aggregation.
+ */
 function withoutUpkeep({ metadata, ...fields }: AnyObject): unknown {
   const { finalizers, ownerReferences, managedFields, resourceVersion, ...others } = metadata;
   return { ...fields, others };
@@ -36,7 +43,7 @@ function withoutUpkeep({ metadata, ...fields }: AnyObject): unknown {
 function admitRole(call: Call, role: ClusterRole, old: ClusterRole | undefined): void {
   const { rules, aggregationRule = old?.aggregationRule } = role;
   if (mayUse(call, 'escalate', call.served.kind.plural, role.metadata.name)) return;
-  // What other roles will bring into it, nobody knows.
+  // An aggregated role can later gain any rule, so the user must hold all permissions.
   requireAll(call, role, aggregationRule ? [...rules, all] : rules);
 }
 
@@ -45,7 +52,7 @@ function admitBinding(call: Call, binding: RoleBinding): void {
   const { plural } = roleRef.kind === names.Role.kind ? names.Role : names.ClusterRole;
   if (mayUse(call, 'bind', plural, roleRef.name)) return;
   const rules = call.backend.grants.rulesOf({ role: roleRef, namespace: metadata.namespace });
-  if (!rules) throw refusal(call, binding, `there is no ${roleRef.kind} ${JSON.stringify(roleRef.name)}`);
+  if (!rules) throw refusal(call, binding, `${roleRef.kind} ${JSON.stringify(roleRef.name)} not found`);
   requireAll(call, binding, rules);
 }
 
@@ -62,7 +69,11 @@ function mayUse(
 function requireAll(call: Call, object: Pick<AnyObject, 'metadata'>, rules: readonly PolicyRule[]): void {
   const { user, backend } = call;
   if (rules.reduce((sum, rule) => sum + countOf(rule), 0) > maxParts)
-    throw refusal(call, object, `it allows more than ${maxParts} single things: make several roles of it`);
+    throw refusal(
+      call,
+      object,
+      `the role grants more than ${maxParts} individual permissions; split it into several roles`,
+    );
   const lacking = rules.filter((rule) =>
     partsOf(rule, object.metadata.namespace).some(
       (part) => !authorize({ ...part, user }, backend.grants).allowed,
@@ -70,10 +81,14 @@ function requireAll(call: Call, object: Pick<AnyObject, 'metadata'>, rules: read
   );
   if (lacking.length === 0) return;
   const list = lacking.map((rule) => JSON.stringify(rule)).join(', ');
-  throw refusal(call, object, `user ${JSON.stringify(user.name)} does not have what it would grant: ${list}`);
+  throw refusal(
+    call,
+    object,
+    `user ${JSON.stringify(user.name)} is attempting to grant RBAC permissions not currently held: ${list}`,
+  );
 }
 
-/** How many parts it has. */
+/** Returns the number of individual permissions that the rule expands to. */
 function countOf({
   verbs,
   apiGroups = [],
@@ -87,7 +102,7 @@ function countOf({
 
 type Part = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
 
-/** Every single thing a rule allows. */
+/** Expands a rule into its individual permissions, one per combination of verb and target. */
 function partsOf(rule: PolicyRule, namespace: string | undefined): Part[] {
   const { verbs, apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] } = rule;
   const objects = resourceNames.length === 0 ? [undefined] : resourceNames;

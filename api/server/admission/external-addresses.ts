@@ -1,7 +1,8 @@
 /**
- * Who may take addresses outside of the cluster for a service: who has the verb `use` on `services/externalips`, whose names are the
- * addresses. Nodes and tasks that connect to such an address are led to the service as well, so whoever could take any would read what is
- * meant for others (CVE-2020-8554).
+ * Restricts who may set `spec.externalIPs` on a Service: the user needs the `use` verb on
+ * `services/externalips`, with the IP address as the resource name. Traffic from nodes and tasks to an
+ * external IP is routed to the Service, so unrestricted use would let a user intercept traffic meant for
+ * other hosts (CVE-2020-8554).
  */
 
 import { canonicalAddress } from '../../../lib/ip-address.ts';
@@ -13,7 +14,10 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 
-/** Throws ApiError Forbidden. Says in the status whether the addresses lead to the service. */
+/**
+ * Throws ApiError Forbidden if the user adds an external IP without permission. Sets a status condition that
+ * records whether the external IPs are authorized, and therefore routed to the Service.
+ */
 export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyObject): void {
   const { spec, status } = object as unknown as Service;
   const before = old as unknown as Service | undefined;
@@ -24,7 +28,7 @@ export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyO
   if (refused !== undefined) throw refusal(call, object, refused);
   if (lacking.length > 0)
     call.warnings.push(
-      `spec.externalIPs: ${lacking.join(', ')} leads nowhere until somebody writes the service who may use it`,
+      `spec.externalIPs: traffic to ${lacking.join(', ')} is not routed to this Service until a user with the verb "use" on services/externalips updates it`,
     );
   const others = status?.conditions?.filter(({ type }) => type !== externalAddressesCondition) ?? [];
   if (wanted.length === 0 && others.length === (status?.conditions?.length ?? 0)) return;
@@ -32,7 +36,7 @@ export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyO
     type: externalAddressesCondition,
     status: 'True',
     reason: 'MayBeUsed',
-    message: 'who set spec.externalIPs may use these addresses',
+    message: 'spec.externalIPs was set by a user who is authorized to use these addresses',
   } as const;
   const conditions =
     wanted.length > 0 && lacking.length === 0
@@ -52,7 +56,7 @@ function mayUse({ user, backend }: Call, { metadata: { namespace } }: AnyObject,
 
 function refusal({ user, served }: Call, { metadata: { name } }: AnyObject, address: string): ApiError {
   const { group, plural: kind } = served.kind;
-  const why = `spec.externalIPs: user ${JSON.stringify(user.name)} may not take ${address}: who has it gets what nodes and tasks send there. An administrator can allow it by a role with the verb use on services/externalips, and the address among its resourceNames`;
+  const why = `spec.externalIPs: user ${JSON.stringify(user.name)} may not use ${address}, because the Service would receive all traffic that nodes and tasks send to that address. An administrator can allow it with a role that grants the verb "use" on services/externalips and lists the address in resourceNames`;
   return new ApiError('Forbidden', `${kind} ${JSON.stringify(name)} is forbidden: ${why}`, {
     group,
     kind,

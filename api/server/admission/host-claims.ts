@@ -1,8 +1,10 @@
 /**
- * Records when an Ingress or a Gateway API route first asked for each of its hosts, so that editing an old object cannot take
- * a host that another namespace claimed in the meantime.
+ * Records in an annotation when an Ingress or a Gateway API route first claimed each of its host names. This
+ * prevents an edit to an old object from taking over a host that another namespace has claimed in the
+ * meantime.
  *
- * Invariant: the annotation follows from the stored objects and the clock alone; whatever a client writes into it is discarded.
+ * Invariant: the annotation is derived only from the stored objects and the clock. Any value that a client
+ * writes is discarded.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -23,16 +25,20 @@ import { kindId } from '../objects/keys.ts';
 const ingressKind = kindId(names.Ingress);
 const routeKinds = [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute].map(kindId);
 
-/** Sets or removes the annotation of `object`. */
+/** Sets or removes the annotation that records when an Ingress or route claimed each of its hosts. */
 export function admitHostClaims(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
   if (kind === ingressKind) record(object, ingressTimes(call, object, old));
   else if (routeKinds.includes(kind)) record(object, old ? routeTimes(call, object, old) : new Map());
 }
 
-/** A new claim is as old as the same claim of another Ingress in the namespace: a team can move a host between Ingresses. */
+/**
+ * Returns the time at which the Ingress claimed each host. A new claim inherits the time of the same claim by
+ * another Ingress in the namespace, so that a team can move a host between Ingresses without losing it.
+ */
 function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, old?: AnyObject): Times {
-  // An Ingress of another controller claims nothing here, so changing its class starts new claims.
+  // An Ingress served by another controller claims no hosts, so its claims start only when it changes to a
+  // Gantry class.
   const claimsOf = (ingress?: AnyObject): string[] =>
     ingress && isOwnIngress(cache, ingress) ? ingressClaims(ingress as unknown as Ingress) : [];
   const { times, added } = compare(claimsOf(object), claimsOf(old), old);
@@ -51,14 +57,20 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
   return new Map([...times, ...inherited]);
 }
 
-/** Computed once for each cached Ingress: a namespace may have thousands. */
+/**
+ * Returns the claim time of every host of an Ingress. The result is memoized per cached Ingress, because a
+ * namespace may have thousands.
+ */
 function allTimes(ingress: AnyObject): Times {
   const recorded = recordedClaims(ingress);
   const claims = ingressClaims(ingress as unknown as Ingress);
   return new Map(claims.map((claim) => [claim, recorded.get(claim) ?? creationMs(ingress)]));
 }
 
-/** The Gateway API orders routes by creation time, so only claims that an edit adds are recorded. */
+/**
+ * Returns the host claim times to record on an updated route. The Gateway API already orders routes by
+ * creation time, so only claims added by an update are recorded.
+ */
 function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObject): Times {
   const claimsOf = (route: AnyObject): string[] => routeClaims(route as unknown as ClaimingRoute);
   const { times, added } = compare(claimsOf(object), claimsOf(old), old);
@@ -68,7 +80,10 @@ function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObj
 
 type Times = Map<string, number>;
 
-/** The recorded times of the claims that remain, and the claims that are new. */
+/**
+ * Compares the host claims before and after a write. Returns the recorded times of the remaining claims, and
+ * the newly added claims.
+ */
 function compare(claims: string[], before: string[], old?: AnyObject): { times: Times; added: string[] } {
   const [wanted, had] = [new Set(claims), new Set(before)];
   const recorded = old ? [...recordedClaims(old)] : [];

@@ -1,6 +1,6 @@
 /**
- * Names that no image can have, such as a placeholder that nobody filled in: as in Kubernetes they are taken, and the task
- * waits with InvalidImageName. Whoever writes them is told at once.
+ * Warns about invalid image references, such as an unfilled placeholder. As in Kubernetes, the write is
+ * accepted and the task then waits with the reason InvalidImageName; the warning tells the user immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parseReference } from '../../kinds/tasks/image-reference.ts';
@@ -19,10 +19,13 @@ export function admitImages({ served, warnings }: Call, object: AnyObject, old?:
     for (const field of ['initContainers', 'containers'] as const)
       for (const [index, { image }] of (spec[field] ?? []).entries())
         if (image !== undefined && parseReference(image) === undefined)
-          warnings.push(`${path}.${field}[${index}].image: ${shown(image)} is not the name of an image`);
+          warnings.push(`${path}.${field}[${index}].image: ${shown(image)} is not a valid image reference`);
 }
 
-/** Headers carry no other characters. */
+/**
+ * Truncates and quotes an image name for a warning. Warnings are sent as HTTP headers, so characters outside
+ * printable ASCII are replaced.
+ */
 function shown(image: string): string {
   return JSON.stringify(image.slice(0, shownCharacters).replace(/[^\x20-\x7e]/g, '?'));
 }

@@ -1,4 +1,7 @@
-/** Warns the author of an Ingress that Gantry serves about annotations of other ingress controllers, which have no effect. */
+/**
+ * Warns if an Ingress served by Gantry has annotations meant for other ingress controllers, because they have
+ * no effect.
+ */
 
 import { names } from '../../kinds/names.ts';
 import { notServedMessage, unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';

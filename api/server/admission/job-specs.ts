@@ -1,4 +1,7 @@
-/** The jobs an object is, or makes: what is refused to a job is refused to whatever would make one. */
+/**
+ * A job spec embedded in an object: a Job's own spec, or a job template of a CronJob or Workflow. Admission
+ * applies the same checks to all of them.
+ */
 import { names } from '../../kinds/names.ts';
 import type { BatchCronJob, CronJob, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
@@ -7,11 +10,14 @@ import { kindId } from '../objects/keys.ts';
 
 export interface JobSpec {
   spec: Job['spec'];
-  /** Where it is in the object. */
+  /** The field path of the spec within the object, such as `spec.jobTemplate.spec`. */
   path: string;
 }
 
-/** `kind`: of `kindId`. None for what makes no jobs. */
+/**
+ * Returns the job specs in an object, or an empty list for kinds that do not create jobs. `kind` is a value
+ * returned by `kindId`.
+ */
 export function jobSpecsOf(kind: string, { spec = {} }: AnyObject): JobSpec[] {
   switch (kind) {
     case kindId(names.Job):
@@ -28,13 +34,16 @@ export function jobSpecsOf(kind: string, { spec = {} }: AnyObject): JobSpec[] {
   }
 }
 
-/** What of an object is to run as tasks. */
+/** A task spec within an object, and its field path. */
 export interface TaskPlace {
   spec: TaskSpec;
   path: string;
 }
 
-/** `kind`: of `kindId`. Of a task itself, and of the jobs as above. */
+/**
+ * Returns the spec of a Task, or the task templates of a Job, CronJob or Workflow. `kind` is a value returned
+ * by `kindId`.
+ */
 export function taskSpecsOf(kind: string, object: AnyObject): TaskPlace[] {
   if (kind === kindId(names.Task)) return [{ spec: object.spec as unknown as TaskSpec, path: 'spec' }];
   return jobSpecsOf(kind, object).map(({ spec, path }) => ({
@@ -52,7 +61,10 @@ const templatedKinds = [
   names.BatchJob,
 ].map(kindId);
 
-/** `kind`: of `kindId`. The pod template of one of Kubernetes' workloads, from which a controller makes a job. */
+/**
+ * Returns the pod template of a Kubernetes workload, such as a Deployment, from which a controller creates a
+ * Gantry job. `kind` is a value returned by `kindId`.
+ */
 export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskPlace[] {
   const placeIn = (holder: unknown, path: string): TaskPlace[] => [
     { spec: (holder as { template: { spec: TaskSpec } }).template.spec, path: `${path}.template.spec` },

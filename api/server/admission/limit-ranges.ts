@@ -1,6 +1,7 @@
 /**
- * What the LimitRanges of a namespace say of a new task or claim: containers that ask for nothing get what is usual, and who
- * asks for too much or too little is refused, in the words of Kubernetes.
+ * Applies a namespace's LimitRanges to a new task or PersistentVolumeClaim. Containers without requests or
+ * limits get the defaults. Objects outside the allowed range are rejected with the same messages as in
+ * Kubernetes.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -29,7 +30,10 @@ interface Resources {
 }
 type Container = Task['spec']['containers'][number];
 
-/** Throws ApiError Forbidden. Fills in what containers ask for. */
+/**
+ * Sets default container requests and limits in place. Throws ApiError Forbidden if the object violates a
+ * LimitRange.
+ */
 export function admitLimits({ backend, served: { kind } }: Call, object: AnyObject): void {
   const ranges = backend.cache.kind(names.LimitRange);
   const { namespace, name } = object.metadata;
@@ -74,7 +78,10 @@ function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): strin
   });
 }
 
-/** Says what it has set: `cpu, memory request for container main`. */
+/**
+ * Sets the default requests and limits on a container. Returns descriptions of what was set, such as `cpu,
+ * memory request for container main`.
+ */
 function fill(container: Container, what: string, items: readonly LimitRangeItem[]): string[] {
   const resources: Resources = (container.resources ??= {});
   return (

@@ -1,4 +1,7 @@
-/** What the labels of a namespace allow its tasks, and who may change these labels (docs/security/pod-security.md). */
+/**
+ * The security policy that a namespace's labels impose on its tasks, and the permission needed to change
+ * those labels (docs/security/pod-security.md).
+ */
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -25,7 +28,10 @@ export type Labels = Readonly<Record<string, string>>;
 
 const levelLabel = (mode: Mode): string => `${securityPrefix}/${mode}`;
 
-/** Of namespaces without a label: ordinary tasks run, privileged ones do not (docs/design/0007). */
+/**
+ * The security level of a namespace without an `enforce` label. It allows ordinary tasks but not privileged
+ * ones (docs/design/0007).
+ */
 const defaultLevel: SecurityLevel = 'baseline';
 
 const labelValues = new Map<string, readonly string[]>([
@@ -34,13 +40,16 @@ const labelValues = new Map<string, readonly string[]>([
   [imagelessLabel, ['allow', 'forbid']],
 ]);
 
-/** They confine the users of a namespace, so permission within the namespace is not enough to change them. */
+/**
+ * Labels that restrict the users of a namespace. Changing them requires cluster-wide permission; a
+ * RoleBinding in the namespace is not enough.
+ */
 const protectedLabels = [levelLabel('enforce'), hostNetworkLabel, imagelessLabel, queueLabel];
 
 export interface Rule {
-  /** For messages: `security level baseline`. */
+  /** The name of the rule in messages, such as `security level baseline`. */
   name: string;
-  /** What an administrator can do to allow it. */
+  /** Advice for the error message on how an administrator can allow the task. */
   advice: string;
   violations: (place: TaskPlace) => Cause[];
 }
@@ -50,7 +59,10 @@ export function forbidsHostNetwork(labels: Labels, mode: Mode = 'enforce'): bool
   return said === undefined ? labels[levelLabel(mode)] === 'restricted' : said === 'forbid';
 }
 
-/** The rules that a task must follow (`enforce`), or that are only reported. */
+/**
+ * Returns the security rules that a namespace's labels set for a mode. Rules for `enforce` reject a task;
+ * rules for `warn` and `audit` only report violations.
+ */
 export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   const isEnforced = mode === 'enforce';
   const level = (labels[levelLabel(mode)] ?? (isEnforced ? defaultLevel : 'privileged')) as SecurityLevel;
@@ -58,7 +70,7 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   const rules: Rule[] = [
     {
       name: ofLevel,
-      advice: `The namespace's label ${levelLabel('enforce')} chooses the level; privileged allows everything`,
+      advice: `The level is set by the namespace label ${levelLabel('enforce')}; privileged allows everything`,
       violations: ({ spec, path }) => securityViolations(level, spec, path),
     },
   ];
@@ -78,7 +90,10 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   return rules;
 }
 
-/** Of a namespace. Throws ApiError Invalid for an unknown value, Forbidden for a change by a user of that namespace alone. */
+/**
+ * Validates the policy labels of a Namespace. Throws ApiError Invalid for an unknown value, and Forbidden if
+ * a user without cluster-wide permission changes a protected label.
+ */
 export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: AnyObject): void {
   const { name, labels = {} } = metadata;
   const causes = [...labelValues].flatMap(([label, values]): Cause[] => {
@@ -93,5 +108,8 @@ export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: Any
   const { user, verb, backend } = call;
   const asked = { user, verb, group: names.Namespace.group, resource: names.Namespace.plural, name };
   if (!authorize(asked, { of: (who: User) => backend.grants.of(who) }).allowed)
-    throw forbidden(asked, `changing the label ${changed} needs this permission from a ClusterRoleBinding`);
+    throw forbidden(
+      asked,
+      `changing the label ${changed} requires this permission to be granted by a ClusterRoleBinding`,
+    );
 }

@@ -1,6 +1,6 @@
 /**
- * Ports of services on every node: allotted when a service wants some, kept over updates, given back when its
- * type changes. That nobody else has the same is seen to by claims (claims.ts).
+ * Allocates node ports for Services. Ports are preserved across updates and released when the Service type no
+ * longer needs them. Uniqueness across Services is enforced by claims (claims.ts).
  */
 import { names } from '../../kinds/names.ts';
 import {
@@ -17,7 +17,7 @@ import type { Call } from '../call.ts';
 type Backend = Call['backend'];
 type Spec = Service['spec'];
 
-/** Whether the draft leaves it to the server which ports it gets. */
+/** Returns whether the Service spec leaves any node port for the server to allocate. */
 export function wantsNodePort(spec: Partial<Spec>): boolean {
   const { type = 'ClusterIP', ports = [], healthCheckNodePort } = spec;
   return (
@@ -26,14 +26,14 @@ export function wantsNodePort(spec: Partial<Spec>): boolean {
   );
 }
 
-/** The spec with its node ports. Throws ApiError InsufficientStorage when all are taken. */
+/** Returns the spec with its node ports allocated. Throws ApiError InsufficientStorage if no port is free. */
 export function withNodePorts(backend: Backend, spec: Spec, before: Spec | undefined): Spec {
   if (!isExternal(spec)) return withoutNodePorts(spec);
   const wanted = withPortsBefore(spec.ports ?? [], before?.ports ?? []);
   const { healthCheckNodePort: health = 0, ...rest } = spec;
   const externalTrafficPolicy = spec.externalTrafficPolicy ?? before?.externalTrafficPolicy ?? 'Cluster';
   const kept = health || before?.healthCheckNodePort || 0;
-  // Looks at other services only when it has to.
+  // Created lazily, so that other Services are scanned only when a port must be allocated.
   let free: Generator<number, undefined> | undefined;
   const nextFree = (): number | undefined => {
     free ??= freePorts(backend, [...wanted, { nodePort: kept }]);
@@ -60,7 +60,10 @@ function withoutNodePorts({
   return { ...spec, ports: spec.ports.map(({ nodePort: _nodePort, ...port }) => port) };
 }
 
-/** A port that says none keeps the one it had, unless another port of the service has it now. */
+/**
+ * Gives each port without a `nodePort` the node port that it had before the update, unless another port of
+ * the Service now uses that number.
+ */
 function withPortsBefore(ports: readonly ServicePort[], before: readonly ServicePort[]): ServicePort[] {
   const keyOf = ({ protocol }: ServicePort, nodePort?: number): string => `${nodePort}/${protocol}`;
   const taken = new Set(ports.map((port) => keyOf(port, port.nodePort)));
@@ -72,7 +75,10 @@ function withPortsBefore(ports: readonly ServicePort[], before: readonly Service
   });
 }
 
-/** The same port is the one of the same name, else of the same number. */
+/**
+ * Returns the node port that a Service port had before the update. Ports are matched by name, or else by port
+ * number and protocol.
+ */
 function portBefore(
   { name, port, protocol }: ServicePort,
   before: readonly ServicePort[],
@@ -83,7 +89,10 @@ function portBefore(
   return same?.nodePort;
 }
 
-/** Those no service known here has, from a random one on, so that servers seldom choose the same. */
+/**
+ * Yields the node ports that no cached Service uses. Starts at a random port, so that concurrent API servers
+ * rarely choose the same one.
+ */
 function* freePorts(
   { cache, kinds, random }: Backend,
   own: readonly Pick<ServicePort, 'nodePort'>[],
@@ -107,5 +116,8 @@ function* freePorts(
     const port = firstNodePort + ((start + step) % count);
     if (!taken.has(port)) yield port;
   }
-  throw new ApiError('InsufficientStorage', 'every port that services may have on nodes is taken');
+  throw new ApiError(
+    'InsufficientStorage',
+    'cannot allocate a node port: all ports in the node port range are in use',
+  );
 }

@@ -1,7 +1,7 @@
 /**
- * An owner must be where the garbage collector looks for it: in the namespace of what it owns, or in none.
- * Only references that a write adds are looked at, and only what the cache knows is refused: an owner that
- * is not there (yet) is the collector's matter.
+ * Validates owner references. An owner must be in the same namespace as its dependent, or be cluster-scoped,
+ * because the garbage collector looks for it only there. Only newly added references are checked, and only
+ * against the watch cache. An owner that does not exist (yet) is left to the garbage collector.
  */
 import { names, storedReference } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -10,7 +10,10 @@ import type { Call } from '../call.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { invalidError } from '../schema/field-errors.ts';
 
-/** Throws ApiError Invalid. Names owners as they are stored. */
+/**
+ * Rewrites owner references to the kind under which the owner is stored, and throws ApiError Invalid if a new
+ * reference points to another namespace.
+ */
 export function admitOwners(call: Call, object: AnyObject, old?: AnyObject): void {
   const { ownerReferences } = object.metadata;
   if (ownerReferences) object.metadata.ownerReferences = ownerReferences.map(storedReference);
@@ -33,13 +36,16 @@ function ownerProblem(
   const [version = '', group = ''] = owner.apiVersion.split('/').reverse();
   const ownerKind = backend.kinds.byKind(group, version, owner.kind);
   if (!ownerKind?.kind.namespaced) return undefined;
-  if (!served.kind.namespaced) return `a ${owner.kind} is in a namespace and can own nothing outside of it`;
+  if (!served.kind.namespaced) return `a ${owner.kind} is namespaced and cannot own a cluster-scoped object`;
   const elsewhere = namespaceOf(owner, ownerKind, { backend, first: namespace ?? '' });
   if (elsewhere === undefined || elsewhere === namespace) return undefined;
-  return `the owner is in namespace ${JSON.stringify(elsewhere)}: an owner and what it owns must be in the same one`;
+  return `the owner is in namespace ${JSON.stringify(elsewhere)}; an owner and its dependents must be in the same namespace`;
 }
 
-/** The namespace the owner lives in, `first` looked at first; undefined where it is not known. */
+/**
+ * Returns the namespace that contains the owner, or undefined if the owner is not in the cache. The namespace
+ * `first` is searched first.
+ */
 function namespaceOf(
   { name, uid }: OwnerReference,
   { kind }: ServedKind,

@@ -1,7 +1,8 @@
 /**
- * Tasks may have ConfigMaps and Secrets as they were at a revision (api/kinds/tasks/task-settings.ts). Who writes that by hand could read through a
- * task what a Secret was, so only those may who can read it themselves. The job controller writes none but the present ones, and goes back to
- * those that were there.
+ * A task can be pinned to a historical revision of a ConfigMap or Secret (api/kinds/tasks/task-settings.ts).
+ * A user who sets such a pin manually could read a Secret's old value through the task, so the user must have
+ * permission to read that object. The job controller is exempt: it only pins current revisions, or rolls back
+ * to earlier pins.
  */
 import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
@@ -14,7 +15,10 @@ import { kindId } from '../objects/keys.ts';
 import { componentNames } from '../user.ts';
 import { jobSpecsOf } from './job-specs.ts';
 
-/** Throws ApiError Forbidden. */
+/**
+ * Throws ApiError Forbidden if the write pins a new revision of a ConfigMap or Secret that the user may not
+ * read.
+ */
 export function admitPastSettings({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   if (user.name === componentNames.controllers) return;
   const kind = kindId(served.kind);
@@ -32,12 +36,13 @@ export function admitPastSettings({ user, served, backend }: Call, object: AnyOb
   }
 }
 
-/** `secret/db@1234` */
+/** Returns the ConfigMap and Secret revisions that the object pins, in the form `secret/db@1234`. */
 function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...pinsOf(metadata)]);
-  // Of a setting that is gone, a job goes on with what it took up last.
+  // Include the revisions that the job last followed, because it keeps using them if the ConfigMap or Secret
+  // is deleted.
   if (kind === kindId(names.Job)) pins.push(...pinsOf(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

@@ -1,6 +1,6 @@
 /**
- * What a new Pod means where a task that says the same would mean something else: a network and a service account of
- * its own, and the node that it names.
+ * Applies Kubernetes defaults to a new Pod where they differ from those of a task: its own network namespace
+ * and the default service account. Also converts `spec.nodeName` to a node selector.
  */
 
 import { defaultAccount, hostnameLabel, names, taskNetworksCondition } from '../../kinds/names.ts';
@@ -17,19 +17,26 @@ export function admitPod({ backend: { cache } }: Call, pod: AnyObject): void {
   fillAccount(spec);
   const { nodeName, ...others } = spec;
   if (typeof nodeName !== 'string') return;
-  // Tasks are bound by schedulers alone, which see to it that there is room.
+  // Use a node selector instead, so that the scheduler binds the task and checks that the node has enough
+  // capacity.
   delete spec['nodeName'];
   spec['nodeSelector'] = { ...(others['nodeSelector'] as object), [hostnameLabel]: nodeName };
 }
 
-/** Also before webhooks see the Pod: what they add goes by the account. */
+/**
+ * Sets the default service account on a Pod spec. Also called before mutating webhooks run, because they may
+ * depend on the service account.
+ */
 export function fillAccount(spec: Record<string, unknown>): void {
   spec['serviceAccountName'] ??= defaultAccount;
-  // The same by its old name.
+  // `serviceAccount` is the deprecated alias of `serviceAccountName`.
   spec['serviceAccount'] = spec['serviceAccountName'];
 }
 
-/** Where one of the nodes has no networks to give, a Pod could be stuck on it. */
+/**
+ * Returns whether the cluster has nodes and all of them support per-task networks. Otherwise a Pod that needs
+ * its own network could get stuck on a node without that support.
+ */
 function allGiveNetworks(nodes: Iterable<CachedObject>): boolean {
   let hasNodes = false;
   for (const node of nodes) {

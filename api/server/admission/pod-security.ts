@@ -1,6 +1,7 @@
 /**
- * Holds tasks, and the templates that they are made from, to the policy of their namespace (namespace-policy.ts): `enforce` refuses,
- * `warn` tells the writer, `audit` notes it in the audit log. Only what is new or changed is checked, so running tasks are never affected.
+ * Pod Security admission: checks tasks and task templates against their namespace's policy
+ * (namespace-policy.ts). `enforce` rejects the write, `warn` returns a warning, and `audit` adds an audit
+ * annotation. Only new or changed specs are checked, so running tasks are never affected.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
@@ -20,10 +21,16 @@ import {
   securityPrefix,
 } from './namespace-policy.ts';
 
-/** Of the tasks that a new label does not allow, how many a warning names. */
+/**
+ * The maximum number of violating tasks that are listed in the warning when a namespace's policy is
+ * tightened.
+ */
 const maxNamedTasks = 5;
 
-/** Throws ApiError Forbidden or Invalid. Gives a new task its own network where the namespace forbids that of the node. */
+/**
+ * Enforces the namespace's security policy; throws ApiError Forbidden or Invalid. If the namespace forbids
+ * host networking, defaults `hostNetwork` to false on a new task.
+ */
 export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
   if (kind === kindId(names.Namespace)) {
@@ -39,7 +46,8 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   const { namespace = '' } = object.metadata;
   const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(labelsOf) ?? {};
   const broken = brokenRules(rulesOf(labels, 'enforce'), places);
-  // As in Kubernetes, its workloads are stored, and their pods are refused.
+  // As in Kubernetes, a workload such as a Deployment is accepted with a warning, and its pods are rejected
+  // later.
   if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0) throw refusal(call, object, broken);
   if (isTask && !old && forbidsHostNetwork(labels)) (object.spec ??= {})['hostNetwork'] ??= false;
 
@@ -50,19 +58,24 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   if (audited.length > 0) call.audit.annotations[`${securityPrefix}/audit-violations`] = audited.join('; ');
 }
 
-/** None for a unit of a Reservation, which nodes never start. */
+/**
+ * Returns the spec of a task for the security check. Returns nothing for a Reservation's placeholder task,
+ * which nodes never start.
+ */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskPlace[] {
   const spec = task.spec as unknown as TaskSpec;
   if (spec.reservation !== undefined) return [];
   if (!isStored) return [{ spec, path: 'spec' }];
-  // These may change in a task that a later label does not allow: they give it no new rights.
+  // Ignore fields that grant no new privileges, so that they can still be updated on a task that violates a
+  // policy tightened after its creation.
   const {
     tolerations: _tolerations,
     schedulingGates: _gates,
     activeDeadlineSeconds: _deadline,
     ...rest
   } = spec;
-  // Only a new task gets its own network by default.
+  // `hostNetwork` defaults to false only at creation. On a stored task, unset means that it uses the host
+  // network.
   return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 
@@ -103,7 +116,10 @@ function refusal(
   );
 }
 
-/** Tells an administrator who tightens a namespace which tasks the change does not reach. */
+/**
+ * Returns a warning that lists the existing tasks that violate a namespace's tightened policy. Those tasks
+ * keep running.
+ */
 function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyObject): string[] {
   const [rules, before] = [rulesOf(labelsOf(namespace), 'enforce'), rulesOf(labelsOf(old), 'enforce')];
   const added = rules.filter(

@@ -1,7 +1,8 @@
 /**
- * Who may use which PriorityClass. A task of a high class preempts the tasks of other namespaces, so its author needs the verb `use`
- * on the class. Controllers create most tasks; the check is therefore made on every object that holds a template, for the user who
- * writes it (docs/security/priority-and-quotas.md).
+ * Authorizes the use of PriorityClasses. A high-priority task can preempt tasks in other namespaces, so its
+ * author needs the `use` verb on the class. Because controllers create most tasks, the check applies to every
+ * object that contains a task template, for the user who writes that object
+ * (docs/security/priority-and-quotas.md).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
@@ -19,24 +20,31 @@ import { jobSpecsOf, workloadSpecsOf } from './job-specs.ts';
 
 interface ClassUse {
   className: string | undefined;
-  /** The spec that has the field `priorityClassName`. */
+  /** The field path of the spec that contains `priorityClassName`. */
   path: string;
-  /** What would run at that priority, without the number of copies. */
+  /**
+   * The spec that would run at this priority, without its replica count. Used to detect whether an update
+   * changes it.
+   */
   content: unknown;
 }
 
-/** Throws ApiError Forbidden. An update is checked only for the templates that it adds or changes, so scaling needs no permission. */
+/**
+ * Throws ApiError Forbidden if the user may not use a PriorityClass that the object references. An update is
+ * checked only for the templates that it adds or changes, so scaling needs no permission.
+ */
 export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served, backend, path } = call;
   const kind = kindId(served.kind);
   const isTask = kind === kindId(names.Task);
-  // The priority of a task never changes.
+  // Task updates need no check, because a task's priority is immutable.
   if (user.name === componentNames.controllers || path.subresource === 'scale' || (isTask && old)) return;
   for (const use of usesOf(kind, object)) {
     const { className, content } = use;
     if (className === undefined) continue;
     const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
-    // A missing class may be created later with any value. A task that names one is refused as invalid.
+    // In a template, a missing class requires permission, because it could be created later with any value. A
+    // task that references a missing class is rejected as invalid elsewhere.
     if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
     const isSame = (one: ClassUse): boolean =>
       one.className === className && isDeepStrictEqual(one.content, content);
@@ -63,7 +71,8 @@ function usesOf(kind: string, object: AnyObject): ClassUse[] {
       return [useIn(unit, 'spec')];
     }
     case kindId(names.ControllerRevision): {
-      // A StatefulSet creates the pods below its partition from an earlier revision.
+      // ControllerRevisions are checked too, because a StatefulSet creates the pods below its partition from
+      // an earlier revision.
       const { data } = object as { data?: { spec?: { template?: { spec?: object } } } };
       return [useIn(data?.spec?.template?.spec ?? {}, 'data.spec.template.spec')];
     }

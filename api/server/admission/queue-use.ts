@@ -1,8 +1,12 @@
 /**
- * Who may use which queue: the namespace's own (its label `gantry.dev/queue`) everybody who may make jobs there, any other
- * only who has the verb `use` on it. Jobs that name none are in that of their namespace. What a queue counts of tasks is
- * for the controllers to change: users can neither put tasks into a queue nor let them grow there. Tasks of frameworks are
- * put there by who launches them. Any other task without a job waits for the queue of its namespace (api/kinds/jobs/queued-task.ts).
+ * Admission for queues. Any user who may create jobs in a namespace may use that namespace's queue (its
+ * `gantry.dev/queue` label), which is also the default for jobs. Any other queue requires the `use` verb on
+ * it.
+ *
+ * Only the controllers may change what a queue accounts for: users can neither add tasks to a queue directly
+ * nor resize them beyond what the queue has admitted. The tasks of a Mesos framework are assigned to a queue
+ * by the component that launches them. Any other task without a job waits for admission by its namespace's
+ * queue (api/kinds/jobs/queued-task.ts).
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -26,7 +30,10 @@ import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { jobSpecsOf } from './job-specs.ts';
 
-/** Throws ApiError Forbidden or Invalid. Fills in the queue of a job or a standalone task. */
+/**
+ * Sets the default queue of a job or a standalone task, and checks that the user may use the queue. Throws
+ * ApiError Forbidden or Invalid.
+ */
 export function admitQueue(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
   if (kind === kindId(names.Task)) admitTask(call, object, old);
@@ -50,7 +57,9 @@ function namespaceQueue({ backend }: Call, { metadata: { namespace = '' } }: Any
 
 function warnIfMissing({ backend, warnings }: Call, queue: string, field: string): void {
   if (backend.cache.kind(names.Queue).get(queue)?.terminating !== false)
-    warnings.push(`${field}: there is no queue ${JSON.stringify(queue)}: nothing runs before there is`);
+    warnings.push(
+      `${field}: queue ${JSON.stringify(queue)} not found; no tasks will run until it is created`,
+    );
 }
 
 function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
@@ -62,26 +71,28 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
       throw invalidError(call.served.kind, object.metadata.name, [
         forbidden(
           'spec.schedulingGates',
-          `${queueGate} is removed by the queue controller when the queue has capacity`,
+          `${queueGate} cannot be removed manually; the queue controller removes it when the queue has capacity`,
         ),
       ]);
     return;
   }
-  // The copy of a standalone task, as from `kubectl get -o yaml`, waits for a queue again.
+  // Clear any previous queue state, so that a copy of a standalone task (such as from `kubectl get -o yaml`)
+  // must be admitted by a queue again.
   Object.assign(task, outsideQueue(task));
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
   if (queue === undefined) return;
-  // The queue of a job's task is that of the job, and of a framework's task that of its role.
+  // Only standalone tasks are queued here. A job's tasks use the job's queue, and a Mesos framework's tasks
+  // use the queue of the framework's role.
   if (isController ? task.spec.reservation === undefined : isOfFramework(object) && saysWhatQueuesHave(call))
     return;
-  warnIfMissing(call, queue, `label ${queueLabel} of the namespace`);
+  warnIfMissing(call, queue, `namespace label ${queueLabel}`);
   task.metadata.labels = { ...task.metadata.labels, [queueLabel]: queue, [standaloneLabel]: 'true' };
   if (!waitsForQueue(task))
     task.spec.schedulingGates = [...(task.spec.schedulingGates ?? []), { name: queueGate }];
 }
 
-/** What a queue counts a task by. */
+/** The labels that determine how a queue accounts for a task. */
 const countedBy = [queueLabel, jobNameLabel, frameworkLabel, standaloneLabel];
 
 function refuseLabel(call: Call, object: AnyObject, old?: AnyObject): void {
@@ -91,7 +102,7 @@ function refuseLabel(call: Call, object: AnyObject, old?: AnyObject): void {
   const label = countedBy.find((name) => next[name] !== before[name]);
   if (!isCounted || label === undefined || user.name === componentNames.controllers) return;
   if (!old && isOfFramework(object) && saysWhatQueuesHave(call)) return;
-  const message = 'Forbidden: is set by Gantry, whose queues count tasks by it';
+  const message = 'Forbidden: this label is managed by Gantry, which uses it for queue accounting';
   throw invalidError(served.kind, object.metadata.name, [
     { field: `metadata.labels[${label}]`, message, reason: 'FieldValueForbidden' },
   ]);
@@ -101,13 +112,19 @@ function isOfFramework(object: AnyObject): boolean {
   return controllerOf(object)?.kind === names.Framework.kind;
 }
 
-/** Who launches tasks of frameworks counts them in the same transaction. */
+/**
+ * Returns whether the user may update the status of Queues. The component that launches Mesos framework tasks
+ * has this permission, because it updates the queue's usage in the same transaction.
+ */
 function saysWhatQueuesHave({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;
   return authorize({ user, verb: 'update', group, resource, subresource: 'status' }, backend.grants).allowed;
 }
 
-/** A task does not grow beyond what its queue counts for it. Throws ApiError Invalid. */
+/**
+ * Throws ApiError Invalid if a resize would raise a task's requests above the amount that its queue has
+ * admitted.
+ */
 export function admitGrowth({ backend, served }: Call, next: Task, before: Task): void {
   const { name, namespace, labels = {} } = before.metadata;
   if (labels[queueLabel] === undefined) return;
@@ -116,18 +133,21 @@ export function admitGrowth({ backend, served }: Call, next: Task, before: Task)
   const isAlone = isStandalone(before);
   const counted = isAlone ? had : (job?.fact(countedOf) ?? {});
   const advice = isAlone
-    ? 'for this task: create a larger one in its place'
-    : "for each task of its job: change the job's template";
+    ? 'for this task; replace it with a larger task'
+    : "for each task of this job; change the job's template instead";
   const causes = Object.entries(taskRequests(next.spec)).flatMap(([resource, amount]): Cause[] => {
     const most = counted[resource] ?? 0;
     if (amount <= Math.max(had[resource] ?? 0, most)) return [];
-    const message = `Forbidden: queue ${labels[queueLabel]} counts ${resource} ${formatAmount(resource, most)} ${advice}`;
+    const message = `Forbidden: queue ${labels[queueLabel]} has admitted only ${resource} ${formatAmount(resource, most)} ${advice}`;
     return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];
   });
   if (causes.length > 0) throw invalidError(served.kind, name, causes);
 }
 
-/** For each task: what the template asks for, but no more than the queue has heard of. */
+/**
+ * Returns the resources that the queue accounts for per task of a job: the template's requests, capped at the
+ * amounts in `status.admission.requests`.
+ */
 function countedOf(object: AnyObject): ResourceAmounts {
   const { spec, status } = object as unknown as Job;
   const heard = resourceAmounts(status.admission?.requests);
@@ -139,7 +159,10 @@ function queueOf({ metadata: { labels = {} } }: AnyObject): string | undefined {
   return labels[queueLabel];
 }
 
-/** A job stays in its queue: what it has is counted there. When it leaves it, it has nothing in the next. */
+/**
+ * Defaults a job's `spec.queue`, and rejects a change of queue unless the job is suspended, because its
+ * resources are accounted for in the current queue. Moving a suspended job clears its admission status.
+ */
 function chooseQueue(
   { served }: Call,
   { object, old, own }: { object: AnyObject; old: AnyObject | undefined; own: string | undefined },

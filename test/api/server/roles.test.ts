@@ -175,7 +175,9 @@ test('a program with system:auth-delegator may ask what others may do, and nobod
   await bind({ kind: 'User', name: 'reader' }, ['ClusterRole', 'view']);
   expect(await proxy.raw(reviews, mayRead('reader'))).toMatchObject({ status: { allowed: true } });
   expect(await proxy.raw(reviews, mayRead('stranger'))).toMatchObject({ status: { allowed: false } });
-  await expect(proxy.raw(reviews, mayRead('', []))).rejects.toThrow('name a user or groups');
+  await expect(proxy.raw(reviews, mayRead('', []))).rejects.toThrow(
+    'spec.user and spec.groups must be specified',
+  );
 });
 
 test('a transaction takes no right of its own, and each of its writes the one it takes alone', async () => {

@@ -57,5 +57,8 @@ test('only who may approve what it opens can make one', async () => {
     stringData: Object.fromEntries(data.map((entry) => entry.split('='))),
   });
   const { code, err } = await line.gantry('create -f -', { stdin, user });
-  expect([code, err]).toEqual([1, expect.stringMatching(/"ed" may not approve certificates of .*-kubelet/)]);
+  expect([code, err]).toEqual([
+    1,
+    expect.stringMatching(/"ed" may not approve certificates for signer .*-kubelet/),
+  ]);
 });

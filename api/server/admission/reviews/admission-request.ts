@@ -1,4 +1,7 @@
-/** What a webhook is sent, and policies see as `request`: an AdmissionRequest of admission.k8s.io. */
+/**
+ * An admission.k8s.io AdmissionRequest. It is sent to admission webhooks and exposed to policies as the CEL
+ * variable `request`.
+ */
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { newUid } from '../../objects/object-lifecycle.ts';
 import type { Form, Objects, Subject } from './subject.ts';

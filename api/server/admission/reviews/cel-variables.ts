@@ -1,4 +1,6 @@
-/** What expressions of webhooks and policies know of a request. */
+/**
+ * Returns the variables that the CEL expressions of admission webhooks and policies can use for a request.
+ */
 import { Authorizer } from '../../../kinds/custom/cel-authorizer.ts';
 import { celValue } from '../../../kinds/custom/cel-values.ts';
 import { authorize } from '../../access/authorize.ts';

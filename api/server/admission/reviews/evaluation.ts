@@ -1,15 +1,16 @@
 /**
- * The expressions of a policy on one request.
+ * Evaluates the CEL expressions of one admission policy for one request.
  *
- * Invariant: together they take at most `maxCost` steps, and no variable grows without limit by what others have.
+ * Invariant: the total estimated cost of the expressions is at most `maxCost`, and the size of each policy
+ * variable is bounded, even if it is built from other variables.
  */
 import type { CelProgram } from '../../../kinds/custom/cel-program.ts';
 import { sizeOf } from '../../../kinds/custom/validation-rules.ts';
 
-/** What expressions know, by name. */
+/** The variables available to CEL expressions, by name. */
 export type CelVariables = Readonly<Record<string, unknown>>;
 
-/** A second or two on a slow machine. */
+/** The CEL cost budget of one evaluation. It corresponds to one or two seconds on a slow machine. */
 const maxCost = 10_000_000;
 const maxMembers = 100_000;
 const maxText = 3 * 1024 * 1024;
@@ -24,14 +25,17 @@ export class Evaluation {
     this.#known = { ...known, authorizer, variables: Object.create(null) };
   }
 
-  /** Throws Error when the expression has no value, or all together take too long. */
+  /** Evaluates one expression. Throws if evaluation fails or the total cost budget is exceeded. */
   run(program: CelProgram): unknown {
     this.#cost += program.costOf(this.#size);
     if (this.#cost > maxCost) throw new Error('operation cancelled: actual cost limit exceeded');
     return program.run(this.#known);
   }
 
-  /** What has no value fails those that name it. */
+  /**
+   * Evaluates the policy's variables in order. If a variable fails to evaluate, the error is thrown only in
+   * expressions that reference it.
+   */
   define(variables: readonly { name: string; program: CelProgram }[]): void {
     for (const { name, program } of variables) {
       const read = this.#outcomeOf(program);
@@ -44,7 +48,7 @@ export class Evaluation {
       const value = this.run(program);
       const { members, text } = sizeOf(value);
       if (members > maxMembers || text > maxText)
-        throw new Error('the value of a variable becomes too large');
+        throw new Error('the value of a policy variable exceeds the size limit');
       this.#size = { members: Math.max(members, this.#size.members), text: Math.max(text, this.#size.text) };
       return () => value;
     } catch (error) {

@@ -1,6 +1,8 @@
 /**
- * Requests that write no object: connections to what runs, and what is posted to a subresource, such as an Eviction.
- * What is asked for stands where the object would; it can be refused, and not be changed.
+ * Runs admission webhooks and policies for subresource requests that do not write an object directly:
+ * connections (exec, attach, port-forward, proxy) and posted objects such as an Eviction. The connection
+ * options or the posted body take the place of the object. Admission can reject such a request but cannot
+ * modify it.
  */
 import { apiVersionOf } from '../../../kinds/names.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
@@ -11,7 +13,10 @@ import type { GroupVersionKind } from './subject.ts';
 
 type ReadOptions = (query: URLSearchParams, path: Call['path']) => object;
 
-/** How the kinds of these requests end, and what they have. */
+/**
+ * For each connection subresource: the suffix of its options kind (as in PodExecOptions), and a function that
+ * reads the options from the request.
+ */
 const connections: Readonly<Record<string, { suffix: string; read: ReadOptions }>> = {
   exec: { suffix: 'ExecOptions', read: (query) => ({ ...execRequestOf(query), ...containerIn(query) }) },
   attach: {
@@ -30,7 +35,10 @@ function containerIn(query: URLSearchParams): object {
   return container === null ? {} : { container };
 }
 
-/** The same, once nobody is against the connection. */
+/**
+ * Wraps the handler of a connection subresource so that it runs only after admission allows the CONNECT
+ * request.
+ */
 export function connecting(handle: VerbFunction): VerbFunction {
   return async (call) => {
     const { path, query, served } = call;
@@ -42,7 +50,10 @@ export function connecting(handle: VerbFunction): VerbFunction {
   };
 }
 
-/** The same, once nobody is against what is posted, which is of the kind `part`. */
+/**
+ * Wraps a subresource handler so that it runs only after admission allows the posted body. `part` is the kind
+ * of that body, such as Eviction.
+ */
 export function posting(
   part: GroupVersionKind,
   handle: VerbFunction,

@@ -1,4 +1,6 @@
-/** ValidatingAdmissionPolicies: their rules, evaluated for each binding and each of its parameters. */
+/**
+ * Evaluates ValidatingAdmissionPolicies, once for each binding and each of the binding's parameter objects.
+ */
 
 import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchResources } from '../../../kinds/admission/match-resources.ts';
@@ -46,13 +48,16 @@ interface Policy {
   annotations: readonly (Expression & { key: string })[];
 }
 
-/** A policy where it is in force. */
+/** A policy together with a binding that puts it into effect. */
 export interface BoundPolicy {
   policy: Policy;
   binding: ValidatingAdmissionPolicyBinding;
 }
 
-/** Those that the request concerns, as far as it alone tells. */
+/**
+ * Returns the bound policies that may match the request, judging by its attributes alone and not yet by its
+ * objects.
+ */
 export function policiesFor(cache: WatchCache, subject: Subject): BoundPolicy[] {
   const bindings = cache.kind(names.ValidatingAdmissionPolicyBinding).fact(bindingsIn);
   const policies = cache.kind(names.ValidatingAdmissionPolicy);
@@ -76,7 +81,10 @@ const everything: NonNullable<MatchResources['resourceRules']>[number] = {
   scope: '*',
 };
 
-/** Without rules, a binding is about all that its policy is about. */
+/**
+ * Converts `matchResources` to a matcher. Without resource rules it matches everything, so such a binding
+ * covers all that its policy matches.
+ */
 function matcherOf(match: MatchResources | undefined): Matcher {
   const { resourceRules = [], ...rest }: Partial<MatchResources> = match ?? {};
   const rules = resourceRules.length > 0 ? resourceRules : [everything];
@@ -115,11 +123,14 @@ function compilePolicy(object: AnyObject): Policy {
 interface Failure {
   message: string;
   reason: Reason;
-  /** Which rule it is. */
+  /** The index of the failed rule in the policy's `spec.validations`. */
   index: number;
 }
 
-/** Throws ApiError with what the first rule says that is broken and denies the request. */
+/**
+ * Evaluates the policies. Throws an ApiError with the message and reason of the first failed validation whose
+ * binding has the Deny action.
+ */
 export async function checkPolicies(
   bound: readonly BoundPolicy[],
   subject: Subject,
@@ -143,7 +154,10 @@ function titleOf({ policy, binding }: BoundPolicy): string {
 
 const auditKey = 'validation.policy.admission.k8s.io/validation_failure';
 
-/** Does what the binding wants done about it; true when that is to deny the request. */
+/**
+ * Applies the binding's Warn and Audit actions to a failed validation. Returns whether the binding also
+ * denies the request.
+ */
 function tell(bound: BoundPolicy, { call }: Subject, { message, index }: Failure): boolean {
   const { validationActions = [] } = bound.binding.spec;
   if (validationActions.includes('Warn'))

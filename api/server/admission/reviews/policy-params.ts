@@ -1,4 +1,7 @@
-/** The objects that a policy's rules know as `params`, one after the other. */
+/**
+ * Resolves the parameter objects of an admission policy binding. The policy is evaluated once per object,
+ * which it sees as `params`.
+ */
 import type { ValidatingAdmissionPolicy } from '../../../kinds/admission/validating-admission-policy.ts';
 import type { ParamRef } from '../../../kinds/admission/validating-admission-policy-binding.ts';
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
@@ -8,7 +11,10 @@ import type { Subject } from './subject.ts';
 
 type ParamKind = ValidatingAdmissionPolicy['spec']['paramKind'];
 
-/** Text says why there are none where there must be some. A policy that has no parameters is evaluated once. */
+/**
+ * Returns the parameter objects of a binding, or an error message if required parameters cannot be found. For
+ * a policy without parameters, returns `[null]` so that it is evaluated once.
+ */
 export async function paramsOf(
   paramKind: ParamKind,
   ref: ParamRef | undefined,

@@ -261,7 +261,7 @@ describe('ephemeral containers', () => {
     [
       'come with a new pod',
       () => server.post(pods, pod('early', { ephemeralContainers: [dbg] })),
-      /through the subresource/,
+      /through the ephemeralcontainers subresource/,
     ],
     [
       'come with a change of the pod',
