@@ -1,11 +1,12 @@
 /**
- * `update.autoRevert`: a service whose update is stuck goes back to the template that last worked.
+ * Implements `update.autoRevert`: a service whose update is stuck rolls back to the last working template.
  *
- *   settled ──▶ the status remembers the template
- *   stuck   ──▶ condition Reverted ──▶ the job gets the remembered template
- *   changed ──▶ Reverted is over
+ *   rollout complete ──▶ the template is saved in status.stableTemplate
+ *   rollout stuck    ──▶ the Reverted condition is set ──▶ the saved template is restored
+ *   job changed      ──▶ the Reverted condition is cleared
  *
- * The status says so first, and then the template is changed: who follows the update learns of it.
+ * The condition is written before the template changes, so that clients watching the rollout see the
+ * rollback.
  */
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -22,18 +23,19 @@ export interface Memory {
 export function memoryOf(job: Job, { isSettled, isStuck }: { isSettled: boolean; isStuck: boolean }): Memory {
   const { metadata, spec, status } = job;
   const { generation = 0 } = metadata;
-  // Without tasks, nothing shows that a template works.
+  // A job with zero replicas does not prove that its template works.
   const stableTemplate = isSettled && wantedTasks(job) > 0 ? spec.template : status.stableTemplate;
   if (!stableTemplate) return {};
   if (spec.update.autoRevert && isStuck && differs(job, stableTemplate)) {
     const reason = 'ProgressDeadlineExceeded';
-    const message = 'The update made no step forward: back to the template before.';
+    const message =
+      'The update exceeded its progress deadline and was rolled back to the last working template.';
     const condition: NewCondition = { type, status: 'True', reason, message, observedGeneration: generation };
     return { stableTemplate, condition };
   }
   const reverted = conditionOf(status.conditions, type);
   if (reverted?.status !== 'True') return { stableTemplate };
-  // Going back makes one generation itself.
+  // The rollback itself increments the generation once, so only a higher generation means a new change.
   const isPast = generation > (reverted.observedGeneration ?? 0) + 1 || differs(job, stableTemplate);
   return {
     stableTemplate,
@@ -41,7 +43,7 @@ export function memoryOf(job: Job, { isSettled, isStuck }: { isSettled: boolean;
   };
 }
 
-/** The template a job is to go back to now; undefined: it stays with its own. */
+/** Returns the template that the job should roll back to now, or undefined if no rollback is due. */
 export function revertedTemplate(job: Job): Job['spec']['template'] | undefined {
   const { metadata, status } = job;
   const isDecided =
@@ -52,7 +54,9 @@ export function revertedTemplate(job: Job): Job['spec']['template'] | undefined 
   return isDecided && stableTemplate && differs(job, stableTemplate) ? stableTemplate : undefined;
 }
 
-/** Whether its template is the one that last worked: also right after an update was taken back. */
+/**
+ * Returns whether the job's template is the last working template, which is also true right after a rollback.
+ */
 export function isBackToStable(job: Job): boolean {
   const { stableTemplate } = job.status;
   return stableTemplate !== undefined && !differs(job, stableTemplate);

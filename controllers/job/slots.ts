@@ -1,36 +1,43 @@
 /**
- * Tasks grouped by index. A slot is one index of the job with every attempt at it that still exists.
+ * Groups a job's tasks by index. A slot is one index together with all of its attempts that still exist.
  *
- * Attempt numbers: one more than the highest among the attempts that exist, dead and foreign ones too.
- * An index all of whose tasks vanished at once begins at 0 again, under a new uid.
+ * A new attempt's number is one higher than the highest existing attempt, including terminated tasks and
+ * tasks of an earlier job with the same name. If all tasks of an index are deleted at once, numbering
+ * restarts at 0 with a new uid.
  */
 import { type CreateTask, earlier } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 export interface Slot {
   index: number;
-  /** Every attempt, best first: available before ready before silent before the rest, then the latest. */
+  /**
+   * All attempts at this index, sorted by health (available, ready, on an unreachable node, other) and then
+   * newest first.
+   */
   tasks: TaskFacts[];
   live: TaskFacts[];
 }
 
-/** A slot as an update sees it: at most one live task that is to stay, and one that it is to take the place of. */
+/**
+ * A slot during a rolling update: at most one live task to keep (`fresh`) and one live task to replace
+ * (`old`).
+ */
 export interface Place {
   slot: Slot;
-  /** Of the current template, and not about to leave its node. */
+  /** The live task that has the desired template and is not being moved off its node. */
   fresh?: TaskFacts;
   old?: TaskFacts;
   available: boolean;
 }
 
 export interface RetryPolicy {
-  /** Failures that are retried without a pause. */
+  /** The number of failures that are retried without backoff. */
   freeFailures: number;
-  /** An attempt that did well for this long makes the failures before it forgotten. */
+  /** An attempt that runs at least this long resets the count of earlier failures. */
   forgetAfterMs?: number;
-  /** Failures of tasks made from an older template say nothing about the next attempt. */
+  /** Whether to ignore the failures of tasks created from an older template. */
   perTemplate?: boolean;
-  /** Tasks that their node ended for want of something have failed as any others. */
+  /** Whether disruptions, such as node-pressure evictions, count as failures. */
   countsDisruptions?: boolean;
 }
 
@@ -65,18 +72,21 @@ function bestFirst(left: TaskFacts, right: TaskFacts): number {
   );
 }
 
-/** Exponential from 10 s, at most 6 minutes (Kubernetes' Job backoff). `failures` counts from 1. */
+/**
+ * Returns the retry backoff, which doubles from 10 seconds up to 6 minutes, as for Kubernetes Jobs.
+ * `failures` starts at 1.
+ */
 export function retryDelayMs(failures: number): number {
   return Math.min(longestDelayMs, firstDelayMs * 2 ** Math.min(failures - 1, 30));
 }
 
 export interface Retry {
   action: CreateTask;
-  /** Not before this moment. */
+  /** The earliest time at which the task may be created. */
   atMs: number;
 }
 
-/** The next attempt at a slot, and when it may be made. */
+/** Returns the next attempt for a slot and the earliest time at which it may be created. */
 export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Retry {
   const attempt = 1 + Math.max(-1, ...slot.tasks.map((fact) => fact.attempt));
   const latest = latestOwn(slot);
@@ -94,7 +104,7 @@ export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Ret
   return { action, atMs: latest.lifeMs.to + retryDelayMs(pausedFailures) };
 }
 
-/** Failed attempts at a slot, those included whose tasks are gone already. */
+/** Returns the number of failed attempts at a slot, including attempts whose tasks have been deleted. */
 export function failuresOf(
   slot: Slot,
   { forgetAfterMs, perTemplate, countsDisruptions }: RetryPolicy,
@@ -121,7 +131,7 @@ function latestOwn(slot: Slot): TaskFacts | undefined {
   return latest;
 }
 
-/** Sorts retries into those due now and the moment of the first that is not. */
+/** Returns the retries that are due now, and the time when the next remaining retry is due. */
 export function dueRetries(
   retries: readonly Retry[],
   nowMs: number,

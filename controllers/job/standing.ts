@@ -1,8 +1,8 @@
 /**
- * The three conditions by which programs judge an object whose kind they do not know, such as `helm --wait`
- * (kstatus): `Ready`, and beside it `Reconciling` or `Stalled`, which are there only while they are true.
+ * Derives the kstatus conditions that generic tools such as `helm --wait` use to check objects of unknown
+ * kinds. `Ready` is always present; `Reconciling` and `Stalled` are present only while true.
  *
- * Invariant: they say nothing that the others do not; only in other words.
+ * Invariant: these conditions only restate the job's other conditions and add no information.
  */
 import {
   type Condition,
@@ -19,7 +19,10 @@ interface Standing {
   message: string;
 }
 
-/** `conditions` are all others. A batch job is ready when it runs: who waits for its end waits for `Complete`. */
+/**
+ * Returns the kstatus conditions, given the job's phase and its other conditions. A batch job is Ready once
+ * it is running; to wait for it to finish, wait for `Complete`.
+ */
 export function standingConditions(phase: string, conditions: readonly Condition[]): NewCondition[] {
   const { state, reason, message } = standingOf(phase, conditions);
   const ready: NewCondition = {
@@ -39,14 +42,14 @@ function standingOf(phase: string, conditions: readonly Condition[]): Standing {
   };
   if (phase === 'Failed') return { state: 'stalled', ...told('Failed') };
   if (phase === 'Complete') return { state: 'ready', ...told('Complete') };
-  // All that was asked for is there: nothing.
+  // A suspended job should have no tasks, so it has reached its desired state.
   if (phase === 'Suspended') return { state: 'ready', ...told('Suspended') };
   if (phase === 'Queued') return { state: 'underway', ...told('Admitted') };
   const progressing = conditionOf(conditions, 'Progressing');
   if (!progressing)
     return phase === 'Running'
-      ? { state: 'ready', reason: 'TasksRunning', message: 'Tasks run, or are done.' }
-      : { state: 'underway', reason: 'TasksPending', message: 'No task runs yet.' };
+      ? { state: 'ready', reason: 'TasksRunning', message: 'Tasks are running or have finished.' }
+      : { state: 'underway', reason: 'TasksPending', message: 'No task is running yet.' };
   if (isConditionTrue(conditions, 'Reverted')) return { state: 'stalled', ...told('Reverted') };
   if (progressing.status === 'False') return { state: 'stalled', ...told('Progressing') };
   const isUnderway = progressing.reason === 'TasksUpdating';

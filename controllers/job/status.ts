@@ -1,8 +1,9 @@
 /**
- * A job's status, derived anew each time from its tasks and from what must not be forgotten of the old
- * status (times, completed indexes, attempts, the outcome).
+ * Computes a job's status from its tasks and from the parts of the old status that cannot be recomputed:
+ * timestamps, completed indexes, attempt numbers and the outcome.
  *
- * Invariant: same job, tasks and plan, same status; so a second reconcile writes nothing.
+ * Invariant: the same job, tasks and plan always yield the same status, so a repeated reconcile writes
+ * nothing.
  */
 
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
@@ -35,7 +36,7 @@ export interface StatusInput {
   job: Job;
   facts: readonly TaskFacts[];
   outcome?: Outcome;
-  /** Of a job of type PerNode. */
+  /** The assignment of indexes to nodes. Set only for PerNode jobs. */
   places?: Places;
   nowMs: number;
 }
@@ -60,7 +61,8 @@ export function statusOf(input: StatusInput): JobStatus {
   );
   const completionTime = job.status.completionTime ?? (outcome ? timestamp(nowMs) : undefined);
   const phase = phaseOf(job, conditions, counts);
-  // Its deadline counts from when it may run.
+  // Leave startTime unset while the job is suspended or queued, so that waiting does not count toward its
+  // deadline.
   const mayRun = phase !== 'Suspended' && phase !== 'Queued';
   const startTime = mayRun ? (job.status.startTime ?? timestamp(nowMs)) : undefined;
   return {
@@ -72,7 +74,7 @@ export function statusOf(input: StatusInput): JobStatus {
     ...(job.status.highestAttempt === undefined ? {} : { highestAttempt: job.status.highestAttempt }),
     ...progress?.fields,
     ...(job.status.recommendation ? { recommendation: job.status.recommendation } : {}),
-    // What the autoscaler wrote.
+    // Preserve the scale status, which the autoscaler writes.
     ...(job.status.scale && job.spec.scale ? { scale: job.status.scale } : {}),
     ...admissionStatus(job, facts, outcome !== undefined || isFinished(job)),
     ...(startTime === undefined ? {} : { startTime }),
@@ -84,7 +86,10 @@ export function statusOf(input: StatusInput): JobStatus {
   };
 }
 
-/** Their times are those of the old status. */
+/**
+ * Appends the kstatus conditions (Ready, Reconciling, Stalled), preserving their transition times from the
+ * old status.
+ */
 function withStanding(
   { status: before }: Job,
   {
@@ -100,7 +105,10 @@ function withStanding(
 
 const failureType = 'ReplicaFailure';
 
-/** What the job's status is to be when not all that was decided could be done: `error` says why, until a turn succeeds. */
+/**
+ * Adds a ReplicaFailure condition to the status when some actions failed. The condition reports `error` until
+ * a reconcile succeeds.
+ */
 export function withFailure(
   { status: before }: Job,
   { status, error, nowMs }: { status: JobStatus; error: ApiError; nowMs: number },
@@ -108,7 +116,8 @@ export function withFailure(
   const { reason, message } = error;
   const known = conditionOf(before.conditions, failureType);
   const lastTransitionTime = timestamp(nowMs);
-  // Each write brings the job back here at once: new words for the same trouble must not make one.
+  // Keep the existing condition if the reason is unchanged. Every status write triggers another reconcile, so
+  // a varying message would cause a hot loop.
   const condition: Condition =
     known?.reason === reason
       ? known
@@ -116,7 +125,7 @@ export function withFailure(
   return { ...status, conditions: [...(status.conditions ?? []), condition] };
 }
 
-/** A job that is over is not suspended, whatever its spec says. */
+/** Returns whether the job is suspended. A finished job never is, regardless of spec.suspend. */
 function isSuspended(job: Job): boolean {
   return job.spec.suspend === true && !isFinished(job);
 }
@@ -156,7 +165,10 @@ function countTasks(job: Job, facts: readonly TaskFacts[]) {
   };
 }
 
-/** For the judgement of an update, to which the stand-in of a task that leaves its node is no task more. */
+/**
+ * Returns the counts used to evaluate rollout progress, in which a moving task and its replacement count as
+ * one task.
+ */
 function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
   const here = facts.filter(({ live, latest }) => live && latest);
   const staying = new Set(here.filter(({ leaving }) => !leaving).map(({ index }) => index));
@@ -168,7 +180,10 @@ function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
   };
 }
 
-/** They are gone soon after: what is counted once stays. */
+/**
+ * Returns the number of tasks that were still active when the job failed. They are deleted soon afterwards,
+ * so the first count is preserved.
+ */
 function abortedTasks({ job: { status }, facts, outcome }: StatusInput): number {
   if (outcome?.type !== 'Failed' || isConditionTrue(status.conditions, 'Failed')) return status.aborted ?? 0;
   return facts.filter(({ own, over }) => own && !over).length;
@@ -201,7 +216,7 @@ function conditionsOf(input: StatusInput, progress: Progress | undefined): Condi
   if (isSuspended(job))
     set({ type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'The job is suspended.' });
   else if (isConditionTrue(conditions, 'Suspended'))
-    set({ type: 'Suspended', status: 'False', reason: 'JobResumed', message: 'The job goes on.' });
+    set({ type: 'Suspended', status: 'False', reason: 'JobResumed', message: 'The job was resumed.' });
   const admitted = admittedCondition(job);
   if (admitted) set(admitted);
   if (progress) {
@@ -216,7 +231,7 @@ function availableCondition(input: StatusInput): NewCondition {
   const wanted = wantedTasks(job);
   const available = availableIndexes(input);
   const fewest = wanted - updateLimits(job, wanted).maxUnavailable;
-  // With none at all it is not available, however many an update may take away at once.
+  // A job that needs tasks but has none available is unavailable, even if maxUnavailable would allow that.
   const enough = available >= Math.max(fewest, Math.min(wanted, 1));
   return {
     type: 'Available',

@@ -1,11 +1,11 @@
 /**
- * What the job controller needs to know of each task, read off once: the only place that looks into
- * task status, so that the deciders speak of live, available and updated tasks and nothing else.
+ * Summarizes each task into the facts that the job controller needs. Task status is interpreted here, so that
+ * the planners can work with terms such as live, available and updated.
  *
- *   going   deletion was asked for; never counts as available, and its replacement may start
- *   over    Succeeded or Failed
- *   lost    its node has been silent for longer than the job waits
- *   live    none of these: it runs, or may still come to run
+ * - going: the task is being deleted. It never counts as available, and its replacement may start.
+ * - over: the task's phase is Succeeded or Failed.
+ * - lost: the task's node has been unreachable for longer than the job tolerates.
+ * - live: none of the above. The task is running or may still start.
  */
 
 import { awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
@@ -29,41 +29,62 @@ export interface TaskFacts {
   task: Task;
   index: number;
   attempt: number;
-  /** Made by this very job (not by one of the same name that is gone). */
+  /** Whether this job owns the task, as opposed to a deleted job with the same name. */
   own: boolean;
   going: boolean;
   over: boolean;
   succeeded: boolean;
-  /** Failed by itself, not because it was told to stop. */
+  /** Whether the task failed on its own rather than because it was deleted. */
   failed: boolean;
-  /** Its node ended it for want of something, or a rule says so: that says nothing about the next attempt. */
+  /**
+   * Whether the task was disrupted, for example by a node-pressure eviction, or matches an Ignore rule. Such
+   * a failure normally does not count toward backoff.
+   */
   disrupted: boolean;
   lost: boolean;
   live: boolean;
-  /** Live, and to end as soon as another of its index is available elsewhere. */
+  /** Whether the task is live but should be deleted once its replacement is available on another node. */
   leaving: boolean;
-  /** Some process of it may be alive: its end was not reported, nor is it deleted from a node that is lost. */
+  /**
+   * Whether a process of the task may still be running. False once the task has terminated, or is being
+   * deleted from a lost node.
+   */
   mayRun: boolean;
-  /** Made from the template its index is to have. */
+  /** Whether the task was created from the template that its index should have. */
   updated: boolean;
-  /** Made from the job's own template: what its index is to have, unless an update is being tried out. */
+  /**
+   * Whether the task was created from the job's current template. Differs from `updated` only during a canary
+   * or partitioned update.
+   */
   latest: boolean;
   ready: boolean;
-  /** Ready for minReadySeconds. */
+  /** Whether the task has been ready for at least minReadySeconds. */
   available: boolean;
-  /** Ready, however young, or on a silent node that is not given up: an update must not take it for broken. */
+  /**
+   * Whether the task may be serving: it is ready, or its node is unreachable but not yet lost. An update must
+   * not treat such a task as broken.
+   */
   mayServe: boolean;
-  /** Failed attempts of this index before this one. */
+  /** The number of earlier attempts at this index that failed. */
   failuresBefore: number;
-  /** An attempt before it failed, or a container of it was started again. */
+  /** Whether an earlier attempt failed or one of this task's containers was restarted. */
   hasFailed: boolean;
-  /** Of the version before on purpose (kept-version.ts), and did not fail. */
+  /**
+   * Whether the task was deliberately created from the previous template (see proportional-scaling.ts) and
+   * has not failed.
+   */
   kept: boolean;
-  /** Failed runs of its containers that were started again, where the task itself does not fail by them. */
+  /**
+   * The number of container restarts in a live task with restartPolicy OnFailure, where a failed container
+   * does not fail the task.
+   */
   failedRuns: number;
-  /** When it began and ended, if it is over. */
+  /** The task's start and end times. Set only if the task has terminated. */
   lifeMs?: { from: number; to: number };
-  /** When it will turn lost or available if nothing happens. */
+  /**
+   * The next time at which these facts change without any event, for example when the task becomes lost or
+   * available.
+   */
   changesAtMs?: number;
 }
 
@@ -127,7 +148,7 @@ function factsOfTask(
   };
 }
 
-/** Sidecars may fail as often as they like. */
+/** Counts the task's container restarts. Sidecar restarts are excluded. */
 function failedRunsOf({ spec, status }: Task): number {
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
   return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
@@ -135,9 +156,12 @@ function failedRunsOf({ spec, status }: Task): number {
     .reduce((sum, { restartCount }) => sum + restartCount, 0);
 }
 
-/** The moment an Unknown task is given up on; undefined while it is heard or must not be given up on. */
+/**
+ * Returns the time when a task in phase Unknown is considered lost. Returns undefined if its node is
+ * reachable or the task must not be replaced.
+ */
 function momentOfLoss(job: Job, { spec, status }: Task): number | undefined {
-  // Nothing can take the place of one that is tied to its node.
+  // A PerNode task is never considered lost, because it cannot be replaced on another node.
   if (status.phase !== 'Unknown' || job.spec.type === 'PerNode') return undefined;
   const disconnected = conditionOf(status.conditions, disconnectedCondition);
   const sinceMs = timeOf(disconnected?.lastTransitionTime);
@@ -145,7 +169,7 @@ function momentOfLoss(job: Job, { spec, status }: Task): number | undefined {
   return sinceMs + (toleratedSeconds(spec) ?? job.spec.disconnect.lostAfterSeconds) * 1000;
 }
 
-/** As pods say it; undefined when the task says nothing of its own. */
+/** Returns the task's tolerationSeconds for the unreachable taint, or undefined if it specifies none. */
 function toleratedSeconds({ tolerations = [] }: Task['spec']): number | undefined {
   const said = tolerations.flatMap(({ key, effect, tolerationSeconds }) =>
     key === taints.unreachable && effect !== 'NoSchedule' ? (tolerationSeconds ?? []) : [],
@@ -157,16 +181,21 @@ function isPast(momentMs: number | undefined, nowMs: number): boolean {
   return momentMs !== undefined && momentMs <= nowMs;
 }
 
-/** Meanwhile new connections go to the stand-in alone (controllers/endpoints), and what is open may end. */
+/**
+ * The minimum time that a moving task keeps running after its replacement is ready. New connections go only
+ * to the replacement (see controllers/endpoints) while existing ones finish.
+ */
 const handoverSeconds = 2;
 
-/** When it will have been ready for minReadySeconds; undefined while it is not ready. */
+/**
+ * Returns the time when the task will have been ready for minReadySeconds, or undefined if it is not ready.
+ */
 function momentOfAvailability({ spec }: Job, { status, metadata }: Task, nowMs: number): number | undefined {
   const ready = conditionOf(status.conditions, 'Ready');
   if (status.phase !== 'Running' || ready?.status !== 'True') return undefined;
   const isStandIn = metadata.annotations?.[awayFromAnnotation] !== undefined;
   const minReadySeconds = Math.max(spec.update.minReadySeconds, isStandIn ? handoverSeconds : 0);
-  // Then it does not matter what its agent's clock says.
+  // With no minimum, the task is available immediately, even if the agent's clock is ahead.
   if (minReadySeconds === 0) return nowMs;
   const sinceMs = timeOf(ready.lastTransitionTime) ?? timeOf(metadata.creationTimestamp) ?? nowMs;
   return sinceMs + minReadySeconds * 1000;
@@ -178,7 +207,8 @@ function lifeOf(task: Task, nowMs: number): { from: number; to: number } {
   const to = timeOf(status.finishTime) ?? lastContainerEnd(task) ?? createdAtMs;
   const from = timeOf(status.startTime) ?? to;
   if (to <= nowMs) return { from, to };
-  // Its agent's clock is ahead, and says no more than how long it ran.
+  // The finish time is in the future, so the agent's clock is ahead. Trust only the duration that it
+  // reported.
   const endedAtMs = Math.min(nowMs, createdAtMs + to - from);
   return { from: endedAtMs - (to - from), to: endedAtMs };
 }

@@ -1,6 +1,6 @@
 /**
- * From a job's template to one of its tasks. Everything in a task follows from (job, index, attempt,
- * failures), so that two controllers that decide the same make the same task under the same name.
+ * Builds a task from a job's template. The result depends only on the job, index, attempt and failure count,
+ * so two controllers that make the same decision create the same task with the same name.
  */
 import { createHash } from 'node:crypto';
 import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
@@ -22,14 +22,23 @@ import { withCompletionIndex } from './batch/completion-index.ts';
 import { tiedTo } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
-/** Of tasks with an identity: by them Kubernetes' tools and services find one pod of many. */
+/**
+ * StatefulSet labels for tasks with an identity. Kubernetes tools and Services use them to select a single
+ * pod.
+ */
 const podNameLabel = 'statefulset.kubernetes.io/pod-name';
 const podIndexLabel = 'apps.kubernetes.io/pod-index';
 
-/** By spec, which is never changed in place: each turn of a job asks, and each of its new tasks. */
+/**
+ * Caches the template hash, which is needed on every reconcile and for every new task. Specs are never
+ * mutated, so they are safe keys.
+ */
 const hashes = new WeakMap<Job['spec'], string>();
 
-/** Ten hex digits that change when, and only when, tasks of this job would come out different. */
+/**
+ * Returns a 10-digit hex hash of the job's task template and priority class. Tasks with a different hash are
+ * out of date.
+ */
 export function templateHash({ spec }: Job): string {
   const known = hashes.get(spec);
   if (known !== undefined) return known;

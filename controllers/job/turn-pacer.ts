@@ -1,46 +1,55 @@
 /**
- * Says when the next turn of a job is worth it. A turn costs time in proportion to the job's tasks, and
- * each task's every change asks for one: bursts are gathered. Right after many writes the cache is behind
- * and asks for what is done already: live reads that find nothing to do grow rarer, and a turn that could only end
- * in a conflict with the job's own last write is left to the event of that write.
+ * Rate-limits the reconciles of each job. A reconcile takes time in proportion to the number of tasks, and
+ * every task change triggers one, so bursts are batched. After many writes, the stale cache reports work that
+ * is already done, so live reads that find nothing to do back off. A reconcile that would only conflict with
+ * the controller's own last status write waits for that write's watch event.
  *
- * Only pace depends on this memory, never what is done: losing it costs a few turns.
+ * This state affects only timing. Losing it costs a few extra reconciles.
  */
 
-/** A job of 1,000 tasks takes a turn at most every 50 ms, one of 10 whenever it likes. */
+/**
+ * The pause between reconciles, per task. A job with 1,000 tasks is reconciled at most every 50 ms; a job
+ * with 10 tasks is not delayed.
+ */
 const pausePerTaskMs = 0.05;
-/** After a turn that only counted, the next may wait: a job of 100 tasks that start writes its status four times a second. */
+/**
+ * The pause after a reconcile that only updated the status. A job that is starting 100 tasks writes its
+ * status at most four times per second.
+ */
 const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
 const fruitlessMs = { least: 40, most: 640 };
-/** After so long without the event of a write, the store may have been restored to a state before it. */
+/**
+ * How long to wait for the watch event of a status write. The event may never arrive if the store was
+ * restored from an earlier backup.
+ */
 const longestLagMs = 10_000;
 const maxRemembered = 4096;
 
 interface Pace {
   notBeforeMs: number;
-  /** Live reads in a row that found nothing to do. */
+  /** The number of consecutive live reads that found nothing to do. */
   fruitless: number;
 }
 
 export interface Turn {
   tasks: number;
-  /** There was nothing to do but to write the status. */
+  /** Whether the reconcile had nothing to do except write the status. */
   isQuiet: boolean;
-  /** The cache asked for something, and a live read found that there was nothing to do. */
+  /** Whether the cache indicated work but a live read found nothing to do. */
   isFruitless: boolean;
-  /** Monotonic. */
+  /** The current time on the monotonic clock. */
   nowMs: number;
 }
 
 export class TurnPacer {
   readonly #paces = new Map<string, Pace>();
-  /** By job: the resourceVersion that was replaced by the last write of its status. */
+  /** For each job, the resourceVersion that the controller's last status write replaced. */
   readonly #replaced = new Map<string, { version: string; untilMs: number }>();
 
   /**
-   * How long to wait before the next turn of this job; 0 means none. While the cache still has the `version` that was
-   * replaced, the event of that write is on its way. `nowMs` is monotonic.
+   * Returns how long to wait before reconciling the job, or 0 to proceed. If the cached `version` is the one
+   * that the last status write replaced, waits for that write's watch event. `nowMs` is monotonic time.
    */
   pauseMs(key: string, nowMs: number, version?: string): number {
     const replaced = this.#replaced.get(key);
@@ -48,7 +57,7 @@ export class TurnPacer {
     return Math.max(0, eventMs - nowMs, (this.#paces.get(key)?.notBeforeMs ?? 0) - nowMs);
   }
 
-  /** A turn is over. */
+  /** Records a finished reconcile and computes the pause before the next one. */
   note(key: string, { tasks, isQuiet, isFruitless, nowMs }: Turn): void {
     const fruitless = isFruitless ? (this.#paces.get(key)?.fruitless ?? 0) + 1 : 0;
     const countMs = isQuiet ? Math.min(tasks * countingMs.perTask, countingMs.most) : 0;
@@ -60,7 +69,7 @@ export class TurnPacer {
     if (this.#paces.size > maxRemembered) this.#prune(nowMs);
   }
 
-  /** The job was written, and is no longer this version. `nowMs` is monotonic. */
+  /** Records that a write replaced the given resourceVersion of the job. `nowMs` is monotonic time. */
   noteWrite(key: string, version: string, nowMs: number): void {
     if (this.#replaced.size >= maxRemembered) this.#replaced.clear();
     this.#replaced.set(key, { version, untilMs: nowMs + longestLagMs });

@@ -1,8 +1,8 @@
 /**
- * The namespace controller: empties a namespace that is being deleted, waits until everything in it is
- * gone, then takes its finalizer off, which lets the namespace go.
+ * The namespace controller. It deletes everything in a terminating namespace, waits until the namespace is
+ * empty, and then removes the finalizer so that the namespace is deleted.
  *
- * Invariant: the finalizer comes off only after a live look at every kind found nothing.
+ * Invariant: the finalizer is removed only after a live list of every kind has returned no objects.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { namespaceFinalizer } from '../../api/kinds/names.ts';
@@ -25,7 +25,7 @@ export const namespaceController = controller(Namespace)
   .options({ name: 'namespace', concurrency: 2 })
   .reconcile(reconcileNamespace);
 
-/** What takes long is asked about less often: a tenth of the time it has taken, within these bounds. */
+/** Bounds for the polling interval, which is a tenth of the time that the namespace has been terminating. */
 const pollMs = { least: 500, most: 10_000 };
 
 export async function reconcileNamespace(
@@ -41,7 +41,7 @@ export async function reconcileNamespace(
     const objects = await remainsOf(resource, name, client);
     if (objects.length > 0) remains.push({ resource, objects });
   }
-  // Whoever set another finalizer takes it off, which brings the namespace back here.
+  // Wait for other controllers to remove their spec.finalizers. That update triggers another reconcile.
   const isHeld = namespace.spec.finalizers?.some((finalizer) => finalizer !== 'kubernetes');
   if (remains.length === 0) return isHeld ? undefined : release(namespace, client);
   const conditions = remainsConditions(namespace.status.conditions, remains, clock.now());
@@ -50,7 +50,9 @@ export async function reconcileNamespace(
   return { requeueAfterMs: pauseAfter(clock.now() - Date.parse(deletionTimestamp)) };
 }
 
-/** Every kind that may have objects in a namespace, asked for now. */
+/**
+ * Returns all namespaced resources, including custom resources, which are listed live from the API server.
+ */
 async function contentKinds(client: Client): Promise<Resource<KubeObject>[]> {
   const { items } = await client.list(CustomResourceDefinition);
   return [...builtinResources, ...customResources(items)].filter(({ namespaced }) => namespaced);
@@ -60,7 +62,7 @@ function pauseAfter(ageMs: number): number {
   return Math.min(pollMs.most, Math.max(pollMs.least, ageMs / 10));
 }
 
-/** Says what is going on; the event of this write brings the namespace back here. */
+/** Writes the namespace's status. The resulting watch event triggers another reconcile. */
 async function writeStatus(
   namespace: Namespace,
   status: Namespace['status'],
@@ -69,7 +71,10 @@ async function writeStatus(
   await ignoringChanges(() => client.updateStatus(Namespace, { ...namespace, status }));
 }
 
-/** Asks for the deletion of everything of a kind, and gives what there was. */
+/**
+ * Requests deletion of all objects of one kind in the namespace, and returns the objects that existed before
+ * the request.
+ */
 async function remainsOf(
   resource: Resource<KubeObject>,
   namespace: string,

@@ -1,15 +1,21 @@
-/** What is still in a namespace that is being emptied, in words: Kubernetes' conditions of a Terminating namespace. */
+/**
+ * Builds the Kubernetes conditions that report which resources and finalizers remain in a Terminating
+ * namespace.
+ */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { type Condition, withCondition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 
-/** Objects of one kind; at least one. */
+/** The remaining objects of one kind. The list is never empty. */
 export interface Remains {
   resource: Pick<Resource<KubeObject>, 'plural' | 'group'>;
   objects: readonly KubeObject[];
 }
 
-/** No counts: the conditions change when kinds and finalizers come and go, not with every object. */
+/**
+ * Returns the conditions for the remaining content. The messages omit object counts, so that they do not
+ * change with every deleted object.
+ */
 export function remainsConditions(
   conditions: readonly Condition[] | undefined,
   remains: readonly Remains[],

@@ -1,7 +1,7 @@
 /**
- * Carries out what `decideNodes` decided. Caches may be behind, so what cannot be undone is looked at
- * live first: a silent node's lease, a missing node. Writes that lose against a newer version are
- * dropped; the next decision, a second later, sees that version.
+ * Executes the actions that `decideNodes` returns. Caches may be stale, so an unreachable node's lease or a
+ * deleted node is checked with a live read before any irreversible action. Writes that conflict are dropped;
+ * the next decision, one second later, sees the newer version.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
@@ -89,7 +89,7 @@ async function markReachable(node: Node, { client, events }: NodeActContext): Pr
   events.record(node, {
     type: 'Normal',
     reason: 'NodeReachable',
-    message: 'The node agent renews its lease again.',
+    message: 'The node agent is renewing its lease again.',
   });
 }
 
@@ -108,7 +108,8 @@ async function markTask(
   if (isAtMostOnce(task) && (await liveRenewTime(task.spec.nodeName ?? '', client)) !== renewTime) return;
   const nowMs = clock.now();
   const wasUnknown = task.status.phase === 'Unknown';
-  // The countdown to giving up starts with this silence, not with an earlier one.
+  // Drop any Disconnected condition from an earlier outage, so that the eviction countdown starts with this
+  // one.
   const before = (task.status.conditions ?? []).filter(
     ({ type }) => wasUnknown || type !== disconnectedCondition,
   );
@@ -126,7 +127,7 @@ async function markTask(
     ...task.status,
     phase: 'Unknown',
     reason: 'NodeLost',
-    message: `Node ${task.spec.nodeName} cannot be heard.`,
+    message: `Node ${task.spec.nodeName} is unreachable.`,
     conditions,
   };
   await client.updateStatus(Task, { ...task, status });

@@ -1,13 +1,15 @@
 /**
- * The node lifecycle decision, once a second: what the control plane makes of nodes that fall silent,
- * come back, or are taken away. Pure: view and memory in, actions and the next memory out.
+ * Decides, once per second, how to handle nodes that become unreachable, recover or are deleted. It is a pure
+ * function from the cluster view and previous state to actions and the next state.
  *
- *   silent   ──▶ Node Ready=Unknown and tainted; its tasks Unknown; given up (Disconnected=True) as the
- *                state of its zone allows
- *   fresh    ──▶ taint off; conditions and phases are for the agent to report again
- *   deleted  ──▶ fenced: what ran there is deleted without grace (guarantee R8); then its lease is removed
+ * - Lease expired: the node is tainted and marked Ready=Unknown, and its tasks become Unknown. The tasks are
+ *   marked for eviction (Disconnected=True) at the rate that the zone's health allows.
+ * - Lease renewed: the taint is removed. The agent reports conditions and phases again.
+ * - Node deleted: its tasks are fenced, that is, deleted without a grace period (guarantee R8). Its lease is
+ *   then deleted.
  *
- * The truth (Unknown) is told at once; giving up, which makes jobs replace tasks, is what is held back.
+ * The Unknown state is reported immediately. Only eviction, which makes jobs replace the tasks, is
+ * rate-limited.
  */
 
 import type { Taint } from '../../api/kinds/nodes/node.ts';
@@ -38,18 +40,18 @@ export interface ClusterView {
   nodes: readonly Node[];
   /** Node leases by node name. */
   leases: ReadonlyMap<string, Lease>;
-  /** Bound tasks by node name, those of nodes that do not exist included. */
+  /** Bound tasks by node name, including tasks whose node no longer exists. */
   tasks: ReadonlyMap<string, readonly Task[]>;
-  /** Monotonic. */
+  /** The current time on the monotonic clock. */
   nowMs: number;
 }
 
-/** What is remembered from one decision to the next; nothing of it outlives the process. */
+/** In-memory state that is carried from one decision to the next. It is lost when the process exits. */
 export interface Memory {
-  /** When we were last known to be awake. */
+  /** The last time this controller is known to have been running. Used to detect process pauses. */
   awakeAtMs: number;
   heartbeats: ReadonlyMap<string, Heartbeat>;
-  /** Silent nodes whose tasks are given up. */
+  /** The names of the unreachable nodes whose tasks are being evicted. */
   givenUp: ReadonlySet<string>;
   buckets: ReadonlyMap<string, Bucket>;
   isAllDown: boolean;
@@ -68,7 +70,10 @@ export interface NodeDecision {
   memory: Memory;
 }
 
-/** We were frozen for so long: what we missed is not the nodes' silence. */
+/**
+ * A longer gap between iterations means that this process was paused. Heartbeats missed during the pause do
+ * not count against the nodes.
+ */
 const longestGapMs = 5_000;
 
 interface NodeFacts {
@@ -102,7 +107,10 @@ export function decideNodes(
   return { actions, memory };
 }
 
-/** Nodes that were taken away are listened for too while they have tasks or a lease: their agents may be alive. */
+/**
+ * Updates the heartbeat of every node. Deleted nodes are tracked too while they have tasks or a lease,
+ * because their agents may still be running.
+ */
 function observe(
   { nodes, leases, tasks, nowMs }: ClusterView,
   before: Memory | undefined,
@@ -139,7 +147,9 @@ function countZones(facts: readonly NodeFacts[]): Map<string, ZoneCount> {
   return zones;
 }
 
-/** Somebody is heard again after nobody was: all others get as long as they had before. */
+/**
+ * Handles the first recovery after all nodes were unreachable: every other node gets a full new grace period.
+ */
 function afterAllDown(
   view: ClusterView,
   before: Memory,
@@ -166,13 +176,16 @@ function refillBuckets(
 
 interface GiveUpContext {
   zones: ReadonlyMap<string, ZoneCount>;
-  /** Changed: giving a node up costs a token. */
+  /** The token bucket of each zone. Mutated in place: evicting a node consumes one token. */
   buckets: Map<string, Bucket>;
   rates: EvictionRates;
   before: Memory | undefined;
 }
 
-/** The silent nodes whose tasks may be replaced: those from before, and as many more as the rates allow. */
+/**
+ * Returns the unreachable nodes whose tasks may be replaced: the nodes already selected earlier, plus as many
+ * more as the eviction rates allow.
+ */
 function giveUp(facts: readonly NodeFacts[], { zones, buckets, rates, before }: GiveUpContext): Set<string> {
   const givenUp = new Set<string>();
   for (const { name, zone, hearing } of facts) {
@@ -215,10 +228,11 @@ function taskActions(
   if (!isDown) return [];
   const renewTime = heartbeats.get(name)?.renewTime;
   const actions: NodeAction[] = [];
-  // Marking the node came first, and looked at its lease live: a frozen or stale observer stops there.
+  // Mark tasks only after their node is marked unreachable. That step checks the lease with a live read,
+  // which stops a paused or stale controller.
   const isConfirmed = hearing === 'silent' && isMarkedUnreachable(node);
   for (const task of tasks) {
-    // Of a unit nothing runs there that could be heard of.
+    // Skip terminated tasks, and reservation placeholders, which run no process on the node.
     if (isTerminal(task.status.phase) || task.spec.reservation !== undefined) continue;
     const isUnknown = task.status.phase === 'Unknown';
     const disconnected = conditionOf(task.status.conditions, disconnectedCondition)?.status;
@@ -233,8 +247,9 @@ function taskActions(
 }
 
 /**
- * Tasks of nodes that were taken out of the cluster. What is over stays: it holds nothing, and people may ask.
- * What may run at most once stays until the lease has run out: its agent may be alive.
+ * Returns actions that force-delete the tasks of deleted nodes. Terminated tasks are retained, because they
+ * hold no resources and users may want to inspect them. AtMostOnce tasks are retained until the node's lease
+ * expires, because the agent may still be running.
  */
 function fences({ nodes, tasks, nowMs }: ClusterView, heartbeats: Memory['heartbeats']): NodeAction[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
@@ -252,7 +267,10 @@ function fences({ nodes, tasks, nowMs }: ClusterView, heartbeats: Memory['heartb
   return actions;
 }
 
-/** Of nodes that are gone, once they have run out and no task waits for that: pools give every machine a new name. */
+/**
+ * Returns actions that delete the expired leases of deleted nodes that have no active tasks. Node pools give
+ * every machine a new name, so these leases would otherwise accumulate.
+ */
 function leftoverLeases(
   { leases, tasks, nowMs }: ClusterView,
   heartbeats: Memory['heartbeats'],

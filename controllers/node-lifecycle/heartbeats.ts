@@ -1,12 +1,13 @@
 /**
- * Which nodes are heard. A node's lease counts as renewed when its renewTime *changes*; how long ago that
- * was is measured on our own monotonic clock, so nobody's wall clock matters.
+ * Tracks node heartbeats. A lease counts as renewed when its renewTime changes. The time since then is
+ * measured on the controller's monotonic clock, so clock skew has no effect.
  *
- *   fresh    a renewal was seen, less than leaseDurationSeconds ago
- *   unsure   we began to look less than leaseDurationSeconds ago and saw no renewal yet
- *   silent   no renewal for leaseDurationSeconds
+ * - fresh: a renewal was observed less than leaseDurationSeconds ago.
+ * - unsure: observation began less than leaseDurationSeconds ago, and no renewal has been observed yet.
+ * - silent: no renewal was observed for leaseDurationSeconds.
  *
- * Invariant: a node is silent only after a whole lease duration of our own uninterrupted attention.
+ * Invariant: a node is considered unreachable only after this controller has watched it without interruption
+ * for a full lease duration.
  */
 import type { Lease, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -16,18 +17,21 @@ export type Hearing = 'fresh' | 'unsure' | 'silent';
 export interface Heartbeat {
   uid: string | undefined;
   renewTime: string | undefined;
-  /** Monotonic: when renewTime was first seen as it is. */
+  /** The monotonic time when the current renewTime value was first observed. */
   sinceMs: number;
-  /** A renewal was seen, not just a lease. */
+  /** Whether an actual renewal was observed, as opposed to only an existing lease. */
   isHeard: boolean;
-  /** How long the lease is good for. */
+  /** How long the lease is valid after a renewal. */
   durationMs: number;
 }
 
-/** For a node that has no lease: how long it may take to make one (Kubernetes' node startup grace). */
+/** How long a node without a lease has to create one. Matches the node startup grace period in Kubernetes. */
 const startupGraceMs = 60_000;
 
-/** `uid`: the Node object's; absent when it was taken away. */
+/**
+ * Returns the node's heartbeat state after observing its lease. `uid` is the Node's uid, or undefined if the
+ * Node was deleted.
+ */
 export function observeHeartbeat(
   uid: string | undefined,
   lease: Lease | undefined,
@@ -41,7 +45,7 @@ export function observeHeartbeat(
   return { uid, renewTime, sinceMs: nowMs, isHeard: true, durationMs };
 }
 
-/** The same, as if we had begun to look just now. */
+/** Returns the heartbeat with its grace period restarted at `nowMs`. */
 export function restarted(heartbeat: Heartbeat, nowMs: number): Heartbeat {
   return { ...heartbeat, sinceMs: nowMs, isHeard: false };
 }
@@ -51,7 +55,9 @@ export function hearingOf({ sinceMs, isHeard, durationMs }: Heartbeat, nowMs: nu
   return isHeard ? 'fresh' : 'unsure';
 }
 
-/** The control plane has given up hearing it: what a controller before us wrote counts too. */
+/**
+ * Returns whether the node's Ready condition is Unknown, whether this controller or a previous leader set it.
+ */
 export function isMarkedUnreachable({ status }: Node): boolean {
   return conditionOf(status.conditions, 'Ready')?.status === 'Unknown';
 }

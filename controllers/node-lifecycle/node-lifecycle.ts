@@ -1,7 +1,7 @@
 /**
- * The node lifecycle controller: looks at all nodes together once a second, because whether one node is
- * given up depends on how the others are. What it remembers (`Memory`) ends with the process: a new
- * leader starts with a whole grace for every node.
+ * The node lifecycle controller. It evaluates all nodes together once per second, because evicting one node's
+ * tasks depends on the health of the other nodes. Its state is held only in memory, so a new leader gives
+ * every node a full grace period.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
@@ -43,11 +43,13 @@ export class NodeLifecycle {
       clock,
       logger,
     });
-    // Asked for here, so that the runtime starts them.
+    // Request the informers now, so that the controller runtime starts them.
     for (const resource of [Node, Lease, Task]) options.informers.informer<Node | Lease | Task>(resource);
   }
 
-  /** Begins once the caches have synced: an empty cache would look like nodes taken away. */
+  /**
+   * Starts the loop after the caches have synced. With an empty cache, every node would appear to be deleted.
+   */
   async start(): Promise<void> {
     const { informers } = this.#options;
     await Promise.all([
@@ -65,16 +67,19 @@ export class NodeLifecycle {
   async #step(signal: AbortSignal): Promise<void> {
     const { actions, memory } = decideNodes(this.#view(), this.#memory, this.#options.rates ?? defaultRates);
     this.#memory = memory;
-    // Nodes before tasks: nothing more is to be bound there.
+    // Run batches in order. Node actions come before task actions, so that no new task is bound to an
+    // unreachable node.
     for (const batch of batches(actions)) {
       if (signal.aborted) return;
       await Promise.all(batch.map((action) => this.#act(action)));
     }
-    // Work that took long is no absence.
+    // Do not mistake the time spent on slow actions for a process pause.
     this.#memory = { ...memory, awakeAtMs: this.#options.clock.monotonicMs() };
   }
 
-  /** One action that fails must not keep the others, or the next look at the nodes, from happening. */
+  /**
+   * Runs one action and logs any error, so that a failure does not block other actions or the next iteration.
+   */
   async #act(action: NodeAction): Promise<void> {
     try {
       await actOnNode(action, this.#options);

@@ -1,4 +1,4 @@
-/** A node that runs out of something gets no more tasks: its conditions as taints. Pure. */
+/** Converts a node's memory, disk and PID pressure conditions to NoSchedule taints. Pure functions. */
 import type { Taint } from '../../api/kinds/nodes/node.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
 import type { Node } from '../../api/kinds/resources.ts';
@@ -10,7 +10,7 @@ const keys: Readonly<Record<string, string>> = {
   PIDPressure: taints.pidPressure,
 };
 
-/** All taints the node is to have; undefined when it has them. */
+/** Returns the node's full desired list of taints, or undefined if its taints are already correct. */
 export function pressureTaints({ spec, status }: Node): Taint[] | undefined {
   const present = spec.taints ?? [];
   const wanted = Object.entries(keys)

@@ -1,24 +1,25 @@
 /**
- * How many nodes of a zone are down, and what that allows (Kubernetes' node lifecycle controller,
- * guarantee R9): when much of a zone is gone at once, the network is the likelier culprit than the nodes.
+ * Limits the eviction rate per zone, as the Kubernetes node lifecycle controller does (guarantee R9). When
+ * many nodes in a zone become unreachable at once, a network failure is more likely than node failures.
  *
- *   normal ──▶ at the normal rate
- *   partial (more than 2 and ≥ 55 % down) ──▶ at a tenth of it, not at all in a zone of ≤ 50 nodes
- *   full ──▶ at the normal rate while another zone lives
- *   every zone full ──▶ nothing is given up; when that ends, every node gets a whole new grace
+ * - normal: evict at the normal rate.
+ * - partial (more than 2 nodes and at least 55% down): evict at a tenth of the rate, or not at all if the
+ *   zone has 50 nodes or fewer.
+ * - full (all nodes down): evict at the normal rate, provided that another zone is up.
+ * - All zones full: evict nothing. After recovery, every node gets a full new grace period.
  *
- * A token bucket of one per zone: a single node down is dealt with at once.
+ * Each zone has a token bucket of size one, so a single failed node is handled immediately.
  */
 
 export type ZoneState = 'normal' | 'partial' | 'full';
 
 export interface EvictionRates {
-  /** Nodes per second whose tasks are given up. */
+  /** The number of nodes per second whose tasks are evicted in a healthy zone. */
   normalPerSecond: number;
   partialPerSecond: number;
-  /** Share of nodes down from which a zone is partially disrupted. */
+  /** The fraction of nodes that must be down for a zone to count as partially disrupted. */
   unhealthyShare: number;
-  /** A partially disrupted zone of at most so many nodes gives up nothing. */
+  /** A partially disrupted zone with at most this many nodes stops all evictions. */
   smallZoneNodes: number;
 }
 
@@ -35,7 +36,7 @@ export interface ZoneCount {
 }
 
 export interface Bucket {
-  /** 0 to 1; a whole one pays for one node. */
+  /** Between 0 and 1. Evicting one node consumes a whole token. */
   tokens: number;
   atMs: number;
 }

@@ -1,4 +1,7 @@
-/** Does what was decided about the machines of a pool. Each step can be repeated, and cut off anywhere. */
+/**
+ * Executes the steps decided for a node pool's machines. Every step is idempotent and can safely be
+ * interrupted.
+ */
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node, type NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
@@ -12,9 +15,11 @@ import { furnishedAnnotation, leavingAnnotation, type Step } from './steps.ts';
 export interface Means {
   context: Pick<ReconcileContext, 'client'>;
   calls: ProviderCalls;
-  /** Whether a task must have left the node before it goes. */
+  /** Returns whether a task must leave its node before the node can be removed. */
   mustLeave: (task: Task) => boolean;
-  /** Why a task was not evicted; undefined: it was. */
+  /**
+   * Called after each eviction attempt with the reason why it was refused, or with undefined if it succeeded.
+   */
   onRefusal: (task: Task, why: string | undefined) => void;
 }
 
@@ -55,7 +60,10 @@ async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
   }
 }
 
-/** With the labels and taints that its pool says, where it has none of that key. */
+/**
+ * Returns the node with the pool template's labels and taints added. The node's existing labels and taints
+ * take precedence.
+ */
 function furnished(node: Node, { metadata, spec }: NodePool, machine: string): Node {
   const { labels, taints } = spec.template;
   const present = node.spec.taints ?? [];
@@ -74,10 +82,10 @@ function furnished(node: Node, { metadata, spec }: NodePool, machine: string): N
   };
 }
 
-/** Where its job allows it, another takes its place first. Disruption budgets hold. */
+/** Evicts a task, respecting disruption budgets. If the task's job allows it, a replacement starts first. */
 async function evict(task: Task, { context, onRefusal }: Means): Promise<void> {
   const { uid } = task.metadata;
-  const reason = `its node ${task.spec.nodeName} leaves its pool`;
+  const reason = `node ${task.spec.nodeName} is being removed from its node pool`;
   try {
     await evictTask(context.client, task, { reason, preconditions: { uid } });
     onRefusal(task, undefined);
@@ -87,13 +95,19 @@ async function evict(task: Task, { context, onRefusal }: Means): Promise<void> {
   }
 }
 
-/** A cache may not know yet who was bound last. */
+/**
+ * Returns whether the node is drained. Queries the API server, because the cache may be missing recently
+ * bound tasks.
+ */
 async function isEmpty({ metadata }: Node, { context, mustLeave }: Means): Promise<boolean> {
   const { items } = await context.client.list(Task, { fieldSelector: `spec.nodeName=${metadata.name}` });
   return !items.some(mustLeave);
 }
 
-/** Asks the API server, because the cache may not have the newest volume yet. Its event brings the pool back. */
+/**
+ * Returns whether the node holds local volume data. Queries the API server, because the cache may be missing
+ * a new volume; that volume's watch event triggers another reconcile.
+ */
 async function holdsData(node: string | undefined, { context }: Means): Promise<boolean> {
   if (node === undefined) return false;
   const { items } = await context.client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });

@@ -1,20 +1,27 @@
 /**
- * A pool's status says by the clock on the wall since when a machine is awaited, and when a provider is asked again. When that
- * clock jumps, these times jump with it: no machine is given up early, and no provider is left alone for as long as the jump.
+ * Compensates for system clock jumps. A pool's status stores wall-clock times for when provisioning started
+ * and when to retry the provider. When the clock jumps, these times are shifted by the same amount, so that
+ * machines do not time out early and retries are not delayed.
  */
 import type { NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { longestPauseMs } from './machine-step.ts';
 
-/** Less is a clock that is being adjusted. */
+/** The smallest change that counts as a jump. Smaller changes are normal clock adjustments. */
 const leastJumpMs = 5_000;
 
 export class ClockJumps {
-  /** By name of the pool: how far the wall was ahead of the clock that never jumps, when its status was written. */
+  /**
+   * For each pool name, the offset between the wall clock and the monotonic clock when the pool's status was
+   * last written.
+   */
   readonly #offsetsMs = new Map<string, number>();
 
-  /** The pool with its times as the clock tells them now; `kept` is to be called when its status is stored so. */
+  /**
+   * Returns the pool with its status times adjusted for any clock jump. Call `kept` after the adjusted status
+   * has been stored.
+   */
   follow(pool: NodePool, clock: Clock): { pool: NodePool; kept: () => void } {
     const { name } = pool.metadata;
     const nowMs = clock.now();
@@ -32,7 +39,10 @@ export class ClockJumps {
   }
 }
 
-/** What still lies further ahead than it can is of a jump that this process has not seen. */
+/**
+ * Shifts the status times by `byMs`. Times that are still impossibly far in the future come from a jump that
+ * this process did not observe, and are clamped.
+ */
 function shifted(
   status: NodePool['status'],
   { byMs, nowMs }: { byMs: number; nowMs: number },

@@ -1,12 +1,18 @@
-/** What a pool says of itself: whether it has what it is to have, and whether what leaves is returned. Pure. */
+/**
+ * Computes a node pool's conditions: Provisioned (the pool has its desired nodes) and Released (surplus
+ * machines are being deprovisioned successfully). Pure functions.
+ */
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { type Condition, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 
 export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arriving' | 'failure' | 'failures'> {
   machines: readonly Machine[];
-  /** Nodes that are wanted, were not asked for before, and are not there. */
+  /** The number of desired nodes that neither exist nor have been requested from the provider yet. */
   lacking: number;
-  /** By machine id: why a machine that would be released is kept for its volumes. */
+  /**
+   * For each machine id, the reason why a machine that would otherwise be deprovisioned is retained for its
+   * volumes.
+   */
   keptForData: ReadonlyMap<string, string>;
   problem: string | undefined;
   nowMs: number;
@@ -30,17 +36,21 @@ function provisioned(max: number, summary: PoolSummary): NewCondition {
   });
   if (problem !== undefined) return isNot('NoProvider', problem);
   if (failure !== undefined) return isNot('ProviderFails', failure);
-  if (arriving > 0) return isNot('Arriving', `${arriving} machines are on their way`);
+  if (arriving > 0)
+    return isNot(
+      'Arriving',
+      `${arriving} ${arriving === 1 ? 'machine is' : 'machines are'} being provisioned`,
+    );
   if (lacking > 0 && machines.length >= max)
     return isNot(
       'AtMost',
-      `${lacking} more are wanted, but with those that are not returned yet there are ${max}`,
+      `cannot add ${lacking} more: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
     );
   return {
     type: 'Provisioned',
     status: 'True',
     reason: 'AsWanted',
-    message: 'it has the nodes it is to have',
+    message: 'the pool has its desired number of nodes',
   };
 }
 
@@ -61,6 +71,6 @@ function released({ machines, keptForData }: PoolSummary): NewCondition {
     type: 'Released',
     status: 'True',
     reason: 'NoneLeft',
-    message: 'what is to go is on its way, or gone',
+    message: 'no machine is blocked from being deprovisioned',
   };
 }

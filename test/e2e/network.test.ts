@@ -873,7 +873,7 @@ exec haproxy -db -f /tmp/cfg`;
     expect(tried.get('fast-0-2')).toBeLessThanOrEqual(60);
     await vi.waitFor(async () => {
       const { stdout } = await cluster.succeed('describe', 'job', 'fast');
-      expect(stdout).toContain('with 5% of the requests through Ingresses');
+      expect(stdout).toContain('the canaries receive 5% of Ingress traffic');
     }, patience);
     await cluster.succeed('rollout', 'promote', 'job/fast');
     await cluster.succeed('rollout', 'status', 'job/fast');

@@ -113,7 +113,7 @@ test('an update that gets stuck says so in an event, which the timeline keeps', 
       {
         type: 'Warning',
         involvedObject: { name: 'web' },
-        message: expect.stringContaining('No step forward'),
+        message: expect.stringContaining('The rollout exceeded its progress deadline'),
       },
     ]);
   });

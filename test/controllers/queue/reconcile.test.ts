@@ -47,7 +47,7 @@ test('a job waits until its queue has room for it, and says so', async () => {
       expect.objectContaining({
         type: 'Admitted',
         status: 'False',
-        message: 'Queue small let in 0 of 1 tasks.',
+        message: 'Queue small admitted 0 of 1 tasks.',
       }),
     );
   }, patience);

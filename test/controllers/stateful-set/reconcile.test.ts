@@ -232,7 +232,8 @@ test('a pod that comes back waits for a claim that is still going, and the set s
   await cluster.until(async () => (await told()).length > 0);
   expect((await told())[0]).toMatchObject({
     reason: 'FailedCreate',
-    message: 'claim data-db-1 is being deleted',
+    message:
+      'PersistentVolumeClaim data-db-1 is being deleted; the task will be created after the deletion completes',
   });
   // The garbage collector's part, and that of who protects claims in use.
   const gone = { namespace, name: 'data-db-1' };
