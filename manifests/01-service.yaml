@@ -1,4 +1,4 @@
-# A web server from an image, one task per node: each takes port 8080 of its node.
+# A web server from an image. Each task uses port 8080 of its node, so a node runs at most one.
 #   curl http://<address of a node>:8080        (gantry get nodes -o wide)
 apiVersion: gantry.dev/v1
 kind: Job

@@ -1,4 +1,4 @@
-# Ten indexes, three at a time, each to success once. A failed attempt is tried again, six times over all indexes.
+# A batch job with ten indexes, three at a time. Each index must succeed once; the job retries up to six failures in total.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:

@@ -1,4 +1,4 @@
-# Limits hold: the first task is throttled to 0.3 cores, the second is killed (OOMKilled, exit code 137).
+# Resource limits: the first task is throttled to 0.3 cores, and the second is killed (OOMKilled, exit code 137).
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:
@@ -29,7 +29,7 @@ spec:
       containers:
         - name: main
           image: busybox
-          # 100 MB in a variable of awk's: more than the limit below.
+          # awk allocates 100 MB, which exceeds the memory limit below.
           command: [awk, 'BEGIN { s = "0123456789"; while (length(s) < 100000000) s = s s; print length(s) }']
           resources:
             limits: {memory: 32Mi}

@@ -1,4 +1,4 @@
-# Where tasks may and should go: labels, affinity, tolerations and priority.
+# Task placement with node labels, affinity, tolerations and priority.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:

@@ -1,4 +1,4 @@
-# The other kinds: a namespace with configuration and a secret in it.
+# A Namespace that contains a ConfigMap and a Secret.
 apiVersion: v1
 kind: Namespace
 metadata:

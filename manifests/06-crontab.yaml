@@ -1,4 +1,4 @@
-# A kind of your own: the CronTab of the Kubernetes documentation, and one object of it.
+# A custom resource: the CronTab from the Kubernetes documentation, and one object of that kind.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

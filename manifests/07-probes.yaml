@@ -1,4 +1,4 @@
-# Probes: the task counts as available only when it answers, and is restarted when it stops answering.
+# Readiness and liveness probes: the task is ready only while it responds, and is restarted when it stops responding.
 #   gantry get tasks      READY 1/1 a few seconds after Running
 apiVersion: gantry.dev/v1
 kind: Job

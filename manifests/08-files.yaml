@@ -1,5 +1,5 @@
-# Files and variables from outside the image: a ConfigMap, a Secret, a directory that the containers share.
-#   gantry logs job/files          change the ConfigMap and watch the running task follow it
+# Files and environment variables from a ConfigMap and a Secret, and a directory that the containers share.
+#   gantry logs job/files          edit the ConfigMap, and the running task sees the change
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,5 @@
-# Four ranks that are of no use without each other: all are placed at once, near each other where the nodes say
-# where they stand, or none is. While there is no room for all, none takes any from others.
+# Gang scheduling: the four tasks are placed together or not at all, close to each other if nodes have topology labels.
+# While the whole gang does not fit, it holds no resources.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:

@@ -1,5 +1,5 @@
-# Kubernetes' own kinds, as kubectl applies them to any cluster: a pod that serves what a ConfigMap and a Secret
-# say, behind a Service, and a pod that asks it by its name. Pods are tasks (kubectl get pods, gantry get tasks).
+# Standard Kubernetes kinds: a Pod that serves a ConfigMap and a Secret behind a Service, and a Pod that calls the
+# Service by name. Every Pod is also a task (kubectl get pods, gantry get tasks).
 apiVersion: v1
 kind: ConfigMap
 metadata:

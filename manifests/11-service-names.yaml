@@ -1,5 +1,5 @@
-# A service by its name: two web servers on ports the cluster chose (hostPort 0: the task finds its in $PORT),
-# behind one address, and a client that finds them by name from wherever it runs.
+# Service discovery: two web servers on dynamically allocated ports (with hostPort 0, the task reads its port from $PORT)
+# behind one Service, and a client that resolves the Service's DNS name from any node.
 #   gantry get svc,endpointslices          gantry logs job/visitor
 #   gantry exec visitor-0-0 -- nslookup -type=srv _http._tcp.shop.default.svc.cluster.local
 apiVersion: v1
@@ -7,7 +7,7 @@ kind: Service
 metadata:
   name: shop
 spec:
-  type: LoadBalancer                # an address for those outside, too: EXTERNAL-IP
+  type: LoadBalancer                # also allocate an external address (EXTERNAL-IP)
   selector: {app: shop}
   ports:
     - {name: http, port: 80, targetPort: http}
@@ -42,7 +42,7 @@ spec:
   template:
     spec:
       terminationGracePeriodSeconds: 0
-      # A network and an address of its own; without this line it would share its node's.
+      # Give the task its own network namespace and IP address. By default it shares the node's network.
       hostNetwork: false
       containers:
         - name: main

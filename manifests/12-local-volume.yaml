@@ -1,7 +1,7 @@
-# Data that outlives its task. The claim gets its volume on the node where its first task goes; every later task that
-# mounts it goes there too, and finds what the earlier ones wrote.
+# A persistent volume. It is created on the node of the first task that mounts the claim. Later tasks that mount the
+# claim are scheduled on that node, and see the same data.
 #   kubectl get pvc,pv
-#   kubectl exec notes -- cat /data/log        # one line per life
+#   kubectl exec notes -- cat /data/log        # one line for each start
 #   kubectl delete pod notes; kubectl apply -f manifests/12-local-volume.yaml
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,4 +1,4 @@
-# A job that runs every night. It may not run beside the one of the night before; its tasks know which night they are for.
+# A nightly cron job. A run never overlaps the previous one, and its tasks get the scheduled time as a variable.
 apiVersion: gantry.dev/v1
 kind: CronJob
 metadata:

@@ -1,4 +1,4 @@
-# A task that may look at its namespace: its service account has the role `view` here, and its node gives it a token.
+# A task that reads its namespace through the API, with the token of a service account that has the role `view`.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

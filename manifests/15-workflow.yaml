@@ -1,4 +1,4 @@
-# Jobs that wait for one another: two fetch at the same time, one adds up, and the last cleans up whatever came of them.
+# A workflow: two steps fetch in parallel, a third adds up the results, and the last cleans up even if others failed.
 apiVersion: gantry.dev/v1
 kind: Workflow
 metadata:

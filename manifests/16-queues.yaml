@@ -1,4 +1,4 @@
-# Two teams share a cell: each always has its own half, and borrows what the other leaves idle.
+# Two teams share a cluster. Each queue is guaranteed half of it, and borrows what the other leaves idle.
 apiVersion: gantry.dev/v1
 kind: Queue
 metadata:
@@ -14,7 +14,7 @@ spec:
   guaranteed: {cpu: 500m}
   limit: {cpu: 800m}
 ---
-# Wants all of it, and gives back what the other queue wants.
+# This job requests the capacity of both queues, and returns the borrowed part when the other queue needs it.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:

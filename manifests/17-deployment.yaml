@@ -1,4 +1,4 @@
-# A Deployment as charts bring it. Gantry keeps a job of its name, whose tasks are its pods.
+# A standard Deployment. Gantry runs it as a job of the same name, whose tasks are the Deployment's Pods.
 #   kubectl rollout status deploy/bakery          kubectl set env deploy/bakery BREAD=rye          kubectl rollout undo deploy/bakery
 #   gantry why deploy/bakery                      gantry tree deploy/bakery
 apiVersion: apps/v1

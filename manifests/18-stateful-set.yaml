@@ -1,6 +1,6 @@
-# Pods with names and volumes of their own: diary-0, diary-1 and diary-2. Each writes a line into its volume when it starts.
+# A StatefulSet: Pods with stable names (diary-0 to diary-2) and their own volumes. Each appends a line to its volume when it starts.
 #   kubectl rollout status sts/diary              kubectl get pods,pvc -l app=diary
-#   kubectl exec diary-2 -- cat /data/pages       # one line per life, also after: kubectl delete pod diary-2
+#   kubectl exec diary-2 -- cat /data/pages       # one line for each start; try kubectl delete pod diary-2
 #   kubectl exec diary-0 -- wget -qO- http://diary-2.diary:8080/pages
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# A pod on every node, also on nodes that join later. Gantry keeps a job of its name and of type PerNode, which you can write yourself as well.
+# A DaemonSet: one Pod on every node, including nodes that join later. Gantry runs it as a job of type PerNode with the same name.
 #   kubectl rollout status ds/lighthouse          kubectl logs -l app=lighthouse --prefix          kubectl drain n2 --ignore-daemonsets
 #   gantry describe job lighthouse                gantry why job/lighthouse                        gantry drain n2
 apiVersion: apps/v1

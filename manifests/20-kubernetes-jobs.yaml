@@ -1,4 +1,4 @@
-# Jobs as Kubernetes knows them. Gantry keeps a job of its own for each, whose tasks are its pods.
+# Kubernetes Jobs and CronJobs (batch/v1). Gantry runs each Job as one of its own jobs, whose tasks are the Job's Pods.
 #   kubectl get jobs,pods          kubectl logs job/harvest          kubectl create job now --from=cronjob/weeding          gantry why job/harvest
 apiVersion: batch/v1
 kind: Job

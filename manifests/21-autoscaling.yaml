@@ -1,11 +1,11 @@
-# A Deployment that has as many pods as its work needs: the same as `kubectl autoscale deploy/ferry --min=2 --max=4 --cpu-percent=60`.
+# Horizontal autoscaling of a Deployment, equivalent to `kubectl autoscale deploy/ferry --min=2 --max=4 --cpu-percent=60`.
 #   kubectl get hpa ferry -w          kubectl describe hpa ferry
-# It works with everything that can be scaled, such as jobs: scaleTargetRef {apiVersion: gantry.dev/v1, kind: Job, name: …}.
+# The target can be any scalable kind, such as a job: scaleTargetRef {apiVersion: gantry.dev/v1, kind: Job, name: …}.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: ferry
-spec:                                 # no replicas: they are the autoscaler's
+spec:                                 # no replicas field: the autoscaler sets it
   selector:
     matchLabels: {app: ferry}
   template:
@@ -17,7 +17,7 @@ spec:                                 # no replicas: they are the autoscaler's
         - name: httpd
           image: busybox
           command: [httpd, -f, -p, "8080"]
-          resources: {requests: {cpu: 50m, memory: 16Mi}}     # its usage is measured against them
+          resources: {requests: {cpu: 50m, memory: 16Mi}}     # utilization is measured against these requests
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

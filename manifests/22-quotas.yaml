@@ -1,4 +1,4 @@
-# What may be in a namespace, and what containers there ask for that say nothing. Both hold for tasks of jobs and for pods.
+# A ResourceQuota for a namespace, and a LimitRange with default requests. Both apply to the tasks of jobs and to Pods.
 #   kubectl -n workshop describe quota,limits
 apiVersion: v1
 kind: Namespace

@@ -1,4 +1,4 @@
-# Bandwidth is a resource: a mirror hands out 5 MB, and its reader may take 20 megabits a second and write as many bytes.
+# Bandwidth as a resource: a mirror serves 5 MB to a reader that is limited to 20 Mbit/s of network and 20 MB/s of disk.
 #   gantry describe node n1 | grep bandwidth          gantry top tasks          gantry logs job/reader
 apiVersion: v1
 kind: Service
@@ -28,7 +28,7 @@ spec:
           command: [sh, -c, 'mkdir /www && head -c 5000000 /dev/zero > /www/data && exec httpd -f -p 80 -h /www']
           readinessProbe: {httpGet: {path: /data, port: 80}, periodSeconds: 1}
           resources:
-            # Set aside on the node's link, and free to take more when there is more.
+            # A request reserves bandwidth on the node's interface. The task may use more if it is available.
             requests: {gantry.dev/network-bandwidth: 100M}
 ---
 apiVersion: gantry.dev/v1
@@ -40,7 +40,7 @@ spec:
   template:
     spec:
       restartPolicy: OnFailure
-      # Only a network of its own can be limited.
+      # A network limit needs the task to have its own network namespace.
       hostNetwork: false
       containers:
         - name: main
@@ -48,5 +48,5 @@ spec:
           command: [sh, -c, 'time wget -q -O /tmp/data http://mirror/data']
           resources:
             limits:
-              gantry.dev/network-bandwidth: 20M    # bits a second, in and out
-              gantry.dev/disk-bandwidth: 20M       # bytes a second, read and written
+              gantry.dev/network-bandwidth: 20M    # bits per second, inbound and outbound
+              gantry.dev/disk-bandwidth: 20M       # bytes per second, reads and writes

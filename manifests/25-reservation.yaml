@@ -1,4 +1,4 @@
-# Room for the nightly report, set aside on nodes: batch and best-effort work may borrow it, production cannot take it.
+# Reserves capacity for a nightly report. Batch and best-effort tasks may borrow it; other production tasks cannot use it.
 apiVersion: gantry.dev/v1
 kind: Reservation
 metadata:
@@ -6,10 +6,10 @@ metadata:
 spec:
   count: 2
   resources: {cpu: 200m, memory: 64Mi}
-  # from: "02:00"        # each day; or a time such as 2027-01-31T02:00:00Z. Without, from now on
+  # from: "02:00"        # daily; or a timestamp such as 2027-01-31T02:00:00Z. Defaults to now
   # until: "04:00"
 ---
-# Its tasks start at once, however full the cell is: the label says whose room they use.
+# The label assigns the job to the reservation, so its tasks start immediately even if the cluster is full.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:

@@ -1,4 +1,4 @@
-# A service that has as many tasks as its work needs: one for every five requests in a second, and none while nobody asks.
+# Autoscaling by request rate: one task for every five requests per second, and scale to zero when idle.
 #   gantry exec miller-0-0 -- wget -q -O - http://mill/cgi-bin/grind        the first request waits for a task
 #   gantry why job/mill          gantry get events -w
 apiVersion: v1
@@ -18,10 +18,10 @@ spec:
   scale:
     min: 0
     max: 4
-    idleAfter: 1m                     # to none, when nobody has connected for so long
-    cpu: 80%                          # of what its tasks request; the metric that asks for most counts
-    perReplica: {requests_per_second: 5}                # the rate of the counter requests_total, which each task tells
-    metrics: {port: http, path: /cgi-bin/metrics}       # here
+    idleAfter: 1m                     # scale to zero after this long without a connection
+    cpu: 80%                          # target utilization; the metric that needs the most replicas wins
+    perReplica: {requests_per_second: 5}                # the rate of the counter requests_total, which each task exports
+    metrics: {port: http, path: /cgi-bin/metrics}       # where to scrape that counter
     behavior: {scaleDown: {stabilizationWindowSeconds: 60}}
   template:
     metadata:

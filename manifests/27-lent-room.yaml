@@ -1,5 +1,5 @@
-# A service reserves more than it uses, and work of the lowest band runs on the rest until the service wants it back.
-# Only work that finds no room of its own borrows, so it takes a small cluster, here one that lends after seconds:
+# Overcommit: a service requests more than it uses, and best-effort tasks run on the reclaimed resources until it needs them.
+# Only tasks that do not fit otherwise use reclaimed resources, so try this on a small cluster that reclaims within seconds:
 #   gantry up --name lending --nodes 1 --agent-flag capacity=cpu=2,memory=1Gi --agent-flag lending-half-life-seconds=3
 #   gantry apply -f manifests/27-lent-room.yaml
 #   gantry wait job/crunch --for=jsonpath={.status.running}=1 && gantry exec busy-shop-0-0 -- touch /tmp/busy
@@ -37,7 +37,7 @@ spec:
   template:
     spec:
       priorityClassName: best-effort
-      # lentRoom: Never would keep it waiting for room of its own.
+      # With lentRoom: Never, the task would wait for regular capacity instead.
       terminationGracePeriodSeconds: 1
       containers:
         - name: main

@@ -1,4 +1,4 @@
-# Machines that come when tasks wait for room, and go when they are idle. On a local cluster they are further nodes.
+# Cluster autoscaling: the pool adds machines for pending tasks and removes idle ones. A local cluster starts additional nodes.
 #   gantry get nodepools -w          gantry describe nodepool extra          gantry why job/guest
 apiVersion: gantry.dev/v1
 kind: NodePool
@@ -10,7 +10,7 @@ spec:
     cpu: 4
     memory: 2Gi
     labels: {pool: extra}
-  # A program where the controllers run: in ~/.gantry/dev/machine-providers of a local cluster.
+  # A provider program on the controllers' machine. A local cluster has it in ~/.gantry/dev/machine-providers.
   provision: {command: [local-machine]}
   release: {command: [local-machine]}
   idleAfter: 10s
@@ -23,7 +23,7 @@ spec:
   type: Batch
   template:
     spec:
-      # No other node has this label, so that a machine is fetched.
+      # No existing node has this label, so the pool provisions a machine.
       nodeSelector: {pool: extra}
       containers:
         - name: main

@@ -1,5 +1,5 @@
-# Who is told when a job is in trouble. Here that is another job, which prints what it gets; elsewhere a chat program such as
-# Slack, people by mail, or Alertmanager (docs/monitoring.md).
+# Alerts for a failing job. The receiver here is a job that prints each notification. Receivers can also be Slack,
+# email or Alertmanager (docs/monitoring.md).
 #   gantry logs job/inbox          gantry describe job/sinks
 apiVersion: gantry.dev/v1
 kind: Job
@@ -7,7 +7,7 @@ metadata: {name: sinks}
 spec:
   backoffLimit: 0
   notify:
-    - on: [Failed]                # without this line also Stuck, Late and Recovered
+    - on: [Failed]                # the default also includes Stuck, Late and Recovered
       webhook: {url: http://inbox/cgi-bin/print}
   template:
     spec:

@@ -1,4 +1,4 @@
-# Who may talk to whom: a namespace that lets nobody in, but for clerks, who may open the safe.
+# Network policies: the namespace denies all inbound connections, except from the clerk to the safe.
 #   gantry logs -n vault job/clerk         gantry logs -n vault job/burglar
 apiVersion: v1
 kind: Namespace
@@ -8,8 +8,8 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: nobody, namespace: vault}
 spec:
-  podSelector: {}                       # all of the namespace
-  policyTypes: [Ingress]                # and no rule for who comes in
+  podSelector: {}                       # all Pods of the namespace
+  policyTypes: [Ingress]                # no ingress rules, so all inbound traffic is denied
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -33,7 +33,7 @@ spec:
   template:
     metadata: {labels: {app: safe}}
     spec:
-      hostNetwork: false                # an address of its own, by which policies know it
+      hostNetwork: false                # policies identify a task by its own IP address
       terminationGracePeriodSeconds: 1
       containers:
         - name: httpd

@@ -1,4 +1,4 @@
-# A way in from outside: HTTP for one host, by an Ingress. Each node's port 80 leads to it.
+# An Ingress that routes HTTP requests for one host to a Service. It is served on port 80 of every node.
 #   gantry get ingress harbour              curl -H 'Host: harbour.example' http://ADDRESS/
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -1,11 +1,11 @@
-# How available a service is, as its clients see it. `gantry get probes` and `gantry describe probe/kiosk` tell.
+# Synthetic monitoring: measures a service's availability as its clients see it. See `gantry describe probe/kiosk`.
 apiVersion: gantry.dev/v1
 kind: Probe
 metadata: {name: kiosk}
 spec:
   http: {url: http://kiosk/, text: open}
   periodSeconds: 5
-  objective: 99.9%              # of the answers of 30 days
+  objective: 99.9%              # share of successful checks over 30 days
 ---
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# A changed setting is rolled out like a new image: one task after the other, and back again if it does not work.
+# A change to the ConfigMap starts a rolling update, as a new image would, and is rolled back if the update fails.
 #   gantry patch configmap lantern -p '{"data":{"colour":"green"}}'; gantry rollout status job/lantern
 #   gantry history job/lantern      gantry undo job/lantern
 apiVersion: v1

@@ -1,4 +1,4 @@
-# A way in from outside by the Gateway API: an address of its own, nine of ten requests to one service and the tenth to another.
+# Gateway API: a Gateway with its own address, and a route that splits traffic 90:10 between two Services.
 #   kubectl get gateway,httproute           curl -H 'Host: beacon.example' http://ADDRESS/
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway

@@ -1,4 +1,4 @@
-# Services that know each other: each task has a certificate with the names of its services, and trusts the cluster's authority for them.
+# Mutual TLS: each task gets a certificate for the names of its Services, and trusts the cluster's CA for services.
 #
 #   gantry apply -f manifests/35-mutual-tls.yaml
 #   gantry logs job/scribe          # 200
@@ -24,7 +24,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: main
-          # Whoever shows no certificate of the cluster gets no answer.
+          # The server rejects clients without a certificate from that CA.
           command: [openssl, s_server, -accept, "8443", -www, -quiet, -cert, /tls/tls.crt, -key, /tls/tls.key, -CAfile, /tls/ca.crt, -Verify, "1", -verify_return_error]
           ports: [{containerPort: 8443}]
           volumeMounts: [{name: identity, mountPath: /tls}]

@@ -1,4 +1,4 @@
-# A service of three equal tasks. It needs no image: its root file system is the node's own /usr, read-only.
+# A service with three replicas. It needs no image: its tasks see the node's /usr, read-only.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata:
@@ -11,7 +11,7 @@ spec:
       labels: {app: web}
     spec:
       terminationGracePeriodSeconds: 2
-      # Where real containers need rights this machine does not give, tasks are plain processes on nodes that say so.
+      # On a machine that lacks the privileges for containers, tasks run as plain processes, and nodes have this taint.
       tolerations:
         - {key: gantry.dev/unconfined, operator: Exists}
       containers:

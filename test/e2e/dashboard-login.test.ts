@@ -119,7 +119,7 @@ it('after logging out nothing is left, and a token of her own lets her in again'
   expect([await key(), await page.evaluate('sessionStorage.length')]).toEqual([null, 0]);
   await page.getByLabel('Token').fill('guessed');
   await page.getByLabel('Token').press('Enter');
-  await page.getByRole('alert').getByText('does not know this token').waitFor();
+  await page.getByRole('alert').getByText('The token is invalid or has expired').waitFor();
   const token = await provider.token({ email: 'ben@example.com', email_verified: true });
   await page.getByLabel('Token').fill(` ${token} `);
   await page.getByLabel('Token').press('Enter');

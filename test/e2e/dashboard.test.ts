@@ -106,9 +106,9 @@ it('shows what each container of a task has written', async () => {
   await page.getByRole('link', { name: 'default/greeter' }).click();
   await page.getByRole('button', { name: 'greeter-0-0' }).click();
   await page.getByText('<b>hello</b> from a task', { exact: true }).waitFor();
-  await page.getByRole('searchbox', { name: 'Only lines with' }).fill('nobody');
+  await page.getByRole('searchbox', { name: 'Filter log lines' }).fill('nobody');
   await page.getByText('no matching lines').waitFor();
-  await page.getByRole('searchbox', { name: 'Only lines with' }).fill('');
+  await page.getByRole('searchbox', { name: 'Filter log lines' }).fill('');
   await page.getByRole('button', { name: 'other' }).click();
   await page.getByText('hello beside it', { exact: true }).waitFor();
   expect(errors).toEqual([]);
@@ -160,7 +160,7 @@ it('opens a shell in a task', async () => {
   await page.getByRole('button', { name: 'stays-0-0' }).click();
   // The page of the job that was deleted may have asked for it once more.
   expect(errors.splice(0).filter((error) => !error.includes('404'))).toEqual([]);
-  await page.getByRole('link', { name: 'All about stays-0-0' }).click();
+  await page.getByRole('link', { name: 'Details of stays-0-0' }).click();
   const opening = page.context().waitForEvent('page');
   await page.getByRole('link', { name: 'Shell' }).click();
   const shell = await opening;
