@@ -1,4 +1,4 @@
-/** What each kind is called. The one table; definitions, typed resources and the registry all read it. */
+/** The names of every kind. Kind definitions, typed clients and the registry all read this table. */
 
 import { foreignNames } from './foreign-names.ts';
 
@@ -9,12 +9,15 @@ export interface KindNames {
   kind: string;
   plural: string;
   singular: string;
-  /** The kind of its lists; absent: the kind and `List`. */
+  /** The kind of a list of these objects. Defaults to `<kind>List`. */
   listKind?: string;
   shortNames: readonly string[];
   categories: readonly string[];
   namespaced: boolean;
-  /** The kind whose objects these are, in another form: a view is not stored itself. */
+  /**
+   * Set if this kind is a view: it is not stored, but presents the objects of the named resource in another
+   * form.
+   */
   viewOf?: { group: string; plural: string };
 }
 
@@ -50,7 +53,7 @@ const autoscaler = {
 const batch = { group: 'batch', version: 'v1', namespaced: true, categories: ['all'] } as const;
 const core = { group: '', version: 'v1', namespaced: true, categories: [] } as const;
 
-/** The names that follow from the kind's own. */
+/** Derives the singular and plural resource names from the kind. */
 function called<const K extends string, B extends object>(kind: K, base: B) {
   const singular = kind.toLowerCase();
   return { ...base, kind, singular, plural: `${singular}s` };
@@ -320,65 +323,68 @@ export function apiVersionOf({ group, version }: Pick<KindNames, 'group' | 'vers
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** The same reference, to a task where a Pod is named: what is stored knows no views. */
+/** Rewrites a reference to a Pod as a reference to its Task, because stored objects never refer to views. */
 export function storedReference<T extends { apiVersion?: string; kind?: string }>(reference: T): T {
   const { apiVersion = apiVersionOf(names.Pod), kind } = reference;
   if (kind !== names.Pod.kind || apiVersion !== apiVersionOf(names.Pod)) return reference;
   return { ...reference, apiVersion: apiVersionOf(names.Task), kind: names.Task.kind };
 }
 
-/** Namespaces every cluster has. */
+/** The default namespace, which exists in every cluster. */
 export const defaultNamespace = 'default';
 /** The service account that every namespace has. */
 export const defaultAccount = 'default';
-/** Of tasks that name no scheduler. */
+/** The scheduler of tasks that do not specify one. */
 export const defaultScheduler = 'default-scheduler';
-/** Of tasks that frameworks place: the cluster's own scheduler leaves them alone. */
+/** The scheduler name of tasks placed by Mesos frameworks. The default scheduler ignores these tasks. */
 export const frameworkScheduler = 'frameworks';
 export const systemNamespace = 'kube-system';
-/** Node agents in events, where Kubernetes' tools look for `kubelet`. */
+/** The event source name of node agents, the equivalent of `kubelet` in Kubernetes. */
 export const nodeComponent = 'gantry-node';
 /** Where node agents renew their leases (kubectl describe node looks there). */
 export const nodeLeaseNamespace = 'kube-node-lease';
 
-/** A ConfigMap of every namespace: the certificates by which programs in tasks know the API server. */
+/** The ConfigMap in every namespace with the CA certificates that tasks use to verify the API server. */
 export const rootCertificates = 'kube-root-ca.crt';
 
-/** Where programs in containers look for their token, and whom to trust. */
+/** The directory in containers that holds the service account token and the CA certificate. */
 export const apiAccessPath = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** metadata.finalizers entry the namespace controller takes off when the namespace is empty. */
+/** The finalizer that the namespace controller removes once the namespace is empty. */
 export const namespaceFinalizer = 'gantry.dev/namespace-content';
 
-/** metadata.finalizers entry the API server takes off a definition when its objects are gone. */
+/** The finalizer that the API server removes from a CRD once all its custom resources are deleted. */
 export const customResourceFinalizer = 'customresourcecleanup.apiextensions.k8s.io';
 
-/** metadata.finalizers entry the queue controller takes off a queue when none of its jobs has tasks. */
+/** The finalizer that the queue controller removes from a queue once none of its jobs has tasks. */
 export const queueFinalizer = 'gantry.dev/queue-in-use';
 
-/** metadata.finalizers entry the node pool controller takes off a pool when all its machines are returned. */
+/** The finalizer that the node pool controller removes once all machines of the pool are deprovisioned. */
 export const poolFinalizer = 'gantry.dev/machines';
 
-/** Label of a node: its name. */
+/** The node label that holds the node's name. */
 export const hostnameLabel = 'kubernetes.io/hostname';
 
-/** Condition of a node: it can give tasks networks of their own. */
+/** The node condition that reports whether the node can give each task its own network. */
 export const taskNetworksCondition = 'TaskNetworks';
 
-/** Annotation of a task: the workload of Kubernetes that its Job was made for. */
+/** The task annotation that names the Kubernetes workload for which the task's Job was created. */
 export const workloadAnnotation = 'gantry.dev/workload';
 
-/** Annotation of a workload of Kubernetes: the `spec.resources` of its Job, as JSON. */
+/** The annotation on a Kubernetes workload that sets `spec.resources` of its Job, as JSON. */
 export const resourcesAnnotation = 'gantry.dev/resources';
 
-/** Annotation of a Deployment or StatefulSet: the `spec.update.follow` of its Job. */
+/** The annotation on a Deployment or StatefulSet that sets `spec.update.follow` of its Job. */
 export const followAnnotation = 'gantry.dev/follow';
 
-/** Annotation of a StatefulSet: the runPolicy of its Job, for which Kubernetes has no field. */
+/** The annotation on a StatefulSet that sets the runPolicy of its Job, for which Kubernetes has no field. */
 export const runPolicyAnnotation = 'gantry.dev/run-policy';
 
-/** What a lost node means for tasks of which nobody says it (tasks/run-policy.ts). */
+/**
+ * The default run policy, which determines what happens to a task when its node is lost
+ * (tasks/run-policy.ts).
+ */
 export const usualRunPolicy = 'AtLeastOnce';
 
-/** Annotation of a task: what its Pod says beyond it, as JSON. */
+/** The task annotation that stores, as JSON, the Pod fields that Task has no equivalent for. */
 export const podAnnotation = 'gantry.dev/pod';

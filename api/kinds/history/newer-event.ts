@@ -1,6 +1,6 @@
 /**
- * Event of events.k8s.io/v1: the events of core/v1 in the words that newer programs read and write. There is one store
- * of events; whoever writes one in either form, all see it in both.
+ * Event (events.k8s.io/v1): a view of core/v1 events with the newer field names. Events are stored once, so
+ * an event written through either API is visible through both.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { type Column, defineKind } from '../define-kind.ts';
@@ -8,7 +8,7 @@ import { apiVersionOf, names, storedReference } from '../names.ts';
 import { objectShape } from '../shapes.ts';
 import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
 
-/** Word of core/v1 → word here; the others are the same. */
+/** Maps core/v1 field names to events.k8s.io names. Other fields have the same name in both. */
 const newerWords: Readonly<Record<string, string>> = {
   involvedObject: 'regarding',
   message: 'note',
@@ -33,7 +33,9 @@ function shown(stored: AnyObject): AnyObject {
   return { ...event, eventTime: timeOf(stored) } as AnyObject;
 }
 
-/** Clients cannot do without it, and events of core/v1 often have only the older times. */
+/**
+ * Returns eventTime, falling back to older timestamps: clients require it, and core/v1 events often lack it.
+ */
 function timeOf(stored: AnyObject): unknown {
   const { eventTime, firstTimestamp, metadata } = stored as unknown as Event;
   return eventTime ?? (firstTimestamp ?? metadata.creationTimestamp)?.replace(/Z$/, '.000000Z') ?? null;
@@ -54,7 +56,7 @@ const older = eventKind as unknown as { columns: readonly Column<AnyObject>[] };
 
 export const newerEventKind = defineKind<NewerEvent>({
   ...names.NewerEvent,
-  description: 'Something that happened to an object, in the words of events.k8s.io.',
+  description: 'An event about an object, in the events.k8s.io format.',
   schema: objectShape(
     names.NewerEvent,
     inWords(eventFields, newerWords),

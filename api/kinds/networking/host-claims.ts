@@ -1,13 +1,14 @@
 /**
- * Host claims: which hosts an Ingress or a Gateway API route asks for, and since when. The API server records the times in an
- * annotation (server/admission/host-claims.ts), and the controllers give precedence to the oldest claim. Pure.
+ * Host claims record which hosts an Ingress or a Gateway API route requests, and since when. The API server
+ * stores the times in an annotation (server/admission/host-claims.ts), and controllers give precedence to the
+ * oldest claim. Pure functions.
  *
- * A claim without a recorded time is as old as its object.
+ * A claim without a recorded time dates from the creation of its object.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import type { Ingress } from './ingress.ts';
 
-/** JSON: claim → RFC 3339 time. Only the API server writes it. */
+/** A JSON object that maps each host claim to an RFC 3339 time. Only the API server writes it. */
 export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 /** On an Ingress with a wildcard host: the namespaces that may claim hosts under it, separated by commas, or `*` for all. */
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
@@ -43,7 +44,10 @@ export interface ClaimingRoute extends KubeObject {
   spec: { parentRefs?: readonly ParentReference[]; hostnames?: readonly string[] };
 }
 
-/** `infra/shared/https shop.example`: a hostname on a parent. An empty `hostname` stands for all hosts. */
+/**
+ * Returns the claim key for a hostname on a route's parent, such as `infra/shared/https shop.example`. An
+ * empty `hostname` means all hosts.
+ */
 export function routeClaim({ metadata }: KubeObject, parent: ParentReference, hostname: string): string {
   const { namespace = metadata.namespace, name, sectionName, port, group, kind } = parent;
   const isGateway = kind === 'Gateway' && group === 'gateway.networking.k8s.io';
@@ -58,7 +62,9 @@ export function routeClaims(route: ClaimingRoute): string[] {
   );
 }
 
-/** Claim → milliseconds since the epoch. Entries that cannot be read are left out. */
+/**
+ * Returns the recorded time of each host claim, in Unix milliseconds. Skips entries that cannot be parsed.
+ */
 export function recordedClaims({ metadata }: KubeObject): Map<string, number> {
   const text = metadata.annotations?.[hostClaimsAnnotation];
   if (text === undefined) return new Map();

@@ -1,17 +1,21 @@
 /**
- * Annotations of other ingress controllers. Gantry implements none of them. Serving an Ingress without one that restricts access
- * would publish what its author meant to protect, so such an Ingress is not served; the others only cause a warning. Pure.
+ * Classifies the annotations of other ingress controllers, none of which Gantry implements. Ignoring an
+ * annotation that restricts access would expose what its author meant to protect, so an Ingress with one is
+ * not served. Other annotations only cause a warning. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** The annotations of this object that Gantry may ignore, separated by commas. */
+/** A comma-separated list of the object's annotations that Gantry may ignore. */
 export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
 
-/** The part before the slash, for ingress-nginx, F5 NGINX, both HAProxy controllers, Traefik, Kong, the clouds and others. */
+/**
+ * Matches the annotation prefixes of ingress-nginx, F5 NGINX, both HAProxy controllers, Traefik, Kong, cloud
+ * load balancers and others.
+ */
 const controllerDomain =
   /(?:^|\.)(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|appprotect\.f5\.com|haproxy\.(?:org|com)|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|apisix\.apache\.org|ingress\.pomerium\.io|higress\.io|ingress\.citrix\.com|zalando\.org|ingress\.appscode\.com|k8s\.ngrok\.com|ingress\.cilium\.io)$/;
 
-/** Names mean much the same in all controllers, so they are matched whatever the domain. */
+/** Annotation names that restrict access. Controllers use similar names, so the prefix is ignored. */
 const accessNames: readonly RegExp[] = [
   /(?:^|[-_.])(?:white|black|allow|deny|block)[-_]?list/,
   /^(?:auth|basic-auth|jwt|oauth|oidc)(?:$|[-_.])/,
@@ -19,7 +23,8 @@ const accessNames: readonly RegExp[] = [
   /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
   /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
   /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
-  // These name objects that hold the configuration, which is where these controllers keep authentication.
+  // These annotations reference separate configuration objects, where those controllers configure
+  // authentication.
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
 
@@ -35,7 +40,7 @@ const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [/^conditions\./, /source-ip/],
 ];
 
-/** The annotation is switched off, or admits every client. */
+/** Reports whether the annotation's value disables the restriction or admits every client. */
 function restrictsNothing(name: string, value: string): boolean {
   if (/^(?:|false|off|none)$/i.test(value)) return true;
   const ranges = value.split(',').map((range) => range.trim());
@@ -51,7 +56,7 @@ function restrictsAccess(key: string, value: string): boolean {
   );
 }
 
-/** Sorted keys. `access`: those that restrict access; `other`: the rest. */
+/** Returns the sorted keys of unsupported annotations, split into those that restrict access and the rest. */
 export function unsupportedAnnotations({ metadata: { annotations = {} } }: KubeObject): {
   access: string[];
   other: string[];
@@ -65,7 +70,7 @@ export function unsupportedAnnotations({ metadata: { annotations = {} } }: KubeO
   return { access, other: keys.filter((key) => !access.includes(key)) };
 }
 
-/** `subject`: `the Ingress` or `Service web`. */
+/** Explains why an object is not served. `subject` is, for example, `the Ingress` or `Service web`. */
 export function notServedMessage(subject: string, keys: readonly string[]): string {
   return `${subject} is not served (requests get 403) because Gantry does not enforce ${keys.join(', ')}; use an ingress controller that does, or list the annotations in ${ignoreAnnotationsAnnotation} to serve it unprotected`;
 }

@@ -1,17 +1,20 @@
-/** What Gantry's own way in is known by: its class, its job, and as whom its programs ask. */
+/** The names of Gantry's built-in ingress: its class, its proxy job and its service account. */
 import { systemNamespace } from '../names.ts';
 
-/** Of an Ingress, before there was a field for it. */
+/** The legacy annotation that sets the class of an Ingress; it predates `spec.ingressClassName`. */
 export const ingressClassAnnotation = 'kubernetes.io/ingress.class';
-/** `true`: the class of Ingresses that name none. */
+/** If `true` on an IngressClass, that class applies to Ingresses that do not specify one. */
 export const defaultIngressClassAnnotation = 'ingressclass.kubernetes.io/is-default-class';
 
-/** What classes name that Gantry serves; and the one that every cluster has. */
+/**
+ * The controller name of IngressClasses that Gantry implements, and the name of the class that exists in
+ * every cluster.
+ */
 export const ingressController = 'gantry.dev/ingress';
 export const ownIngressClass = 'gantry';
 
-/** The job of the proxies, and its service account. */
+/** The name of the ingress proxy job and of its service account. */
 export const ingressProxy = { namespace: systemNamespace, name: 'ingress' } as const;
 
-/** Its key `token` gives access to the metrics of all proxies, those of Gateways included. */
+/** The Secret whose `token` key grants access to the metrics of all proxies, including those of Gateways. */
 export const proxyMetricsSecret = { namespace: systemNamespace, name: 'ingress-metrics' } as const;

@@ -1,4 +1,7 @@
-/** Ingress and IngressClass (networking.k8s.io/v1): which requests from outside go where, and who sees to it. */
+/**
+ * Ingress and IngressClass (networking.k8s.io/v1): rules that route external requests to Services, and the
+ * controller that implements them.
+ */
 import { isIP } from 'node:net';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
@@ -29,34 +32,38 @@ export interface Ingress extends KubeObject {
 }
 
 export const ingressKind = messageKind<Ingress>(names.Ingress, {
-  description: 'Which requests from outside go to which services.',
+  description: 'An Ingress routes HTTP requests from outside the cluster to Services.',
   columns: [
     [
       'Class',
-      'Who serves it.',
+      'The IngressClass of the Ingress.',
       ({ metadata, spec }) => shown(spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation]),
     ],
     [
       'Hosts',
-      'Names it is for.',
+      'The host names that the Ingress matches.',
       ({ spec }) => hostsCell((spec?.rules ?? []).flatMap(({ host = '' }) => host || [])),
     ],
     [
       'Address',
-      'Where it is served.',
+      'The addresses at which the Ingress is served.',
       ({ status }) =>
         (status.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname).join(','),
     ],
-    ['Ports', 'Where it listens.', ({ spec }) => (spec?.tls?.length ? '80, 443' : '80')],
+    [
+      'Ports',
+      'The ports on which the Ingress is served.',
+      ({ spec }) => (spec?.tls?.length ? '80, 443' : '80'),
+    ],
     [
       'Certificate',
-      'When the first ends, or how far those are that come by themselves.',
+      'The earliest expiry of the TLS certificates, or the issuance status of automatic certificates.',
       (ingress) =>
         ingress.metadata.annotations?.[certificateStatusAnnotation]?.split(': ')[0] ??
         certificateCell(ingress),
     ],
-    ['Backends', 'How many of its services have a ready task.', backendsCell],
-    ['Problems', 'What is wrong with it; `describe` says more.', problemsCell],
+    ['Backends', 'The number of backend Services that have a ready task.', backendsCell],
+    ['Problems', 'Problems with the Ingress. Use `describe` for details.', problemsCell],
   ],
   validate: ({ spec = {} }) => [
     ...(spec.defaultBackend || spec.rules?.length
@@ -117,12 +124,12 @@ export interface IngressClass extends KubeObject {
 }
 
 export const ingressClassKind = messageKind<IngressClass>(names.IngressClass, {
-  description: 'Which controller serves the ingresses that name this class.',
+  description: 'An IngressClass selects the controller that implements the Ingresses of the class.',
   columns: [
-    ['Controller', 'Who serves them.', ({ spec }) => spec?.controller],
+    ['Controller', 'The controller that implements this class.', ({ spec }) => spec?.controller],
     [
       'Parameters',
-      'What it is to know.',
+      'The object with controller-specific configuration.',
       ({ spec: { parameters } = {} }) =>
         parameters
           ? `${parameters.kind}${parameters.apiGroup ? `.${parameters.apiGroup}` : ''}/${parameters.name}`

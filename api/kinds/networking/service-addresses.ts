@@ -1,6 +1,6 @@
 /**
- * ServiceCIDR and IPAddress (networking.k8s.io/v1): from where services get their addresses, and who has which. The API
- * server tells its range in the ServiceCIDR `kubernetes`, and keeps its own account of addresses.
+ * ServiceCIDR and IPAddress (networking.k8s.io/v1): the ranges of Service IP addresses, and their owners. The
+ * API server publishes its range as the ServiceCIDR `kubernetes`, but tracks allocations internally.
  */
 
 import { isIpAddress } from '../../../lib/ip-address.ts';
@@ -29,12 +29,14 @@ interface OwnedAddress extends KubeObject {
 }
 
 export const serviceRangeKind = messageKind<ServiceRange>(names.ServiceCIDR, {
-  description: 'A range of addresses for services.',
-  columns: [['CIDRs', 'The range, perhaps one of each family.', ({ spec }) => spec?.cidrs?.join(',')]],
+  description: 'A range of IP addresses for Services.',
+  columns: [
+    ['CIDRs', 'The CIDRs of the range, at most one per IP family.', ({ spec }) => spec?.cidrs?.join(',')],
+  ],
   validate: ({ spec: { cidrs = [] } = {} }, old) => [
     ...(cidrs.length === 1 || cidrs.length === 2
       ? []
-      : [{ field: 'spec.cidrs', message: 'must have one range, or one of each IP family' }]),
+      : [{ field: 'spec.cidrs', message: 'must have one CIDR, or one for each IP family' }]),
     ...cidrs.flatMap(rangeCauses),
     ...(old && cidrs.join() !== old.spec?.cidrs?.join()
       ? [{ field: 'spec.cidrs', message: 'field is immutable' }]
@@ -43,7 +45,9 @@ export const serviceRangeKind = messageKind<ServiceRange>(names.ServiceCIDR, {
   warnings: ({ metadata }) =>
     metadata.name === ownServiceRange
       ? []
-      : ["spec.cidrs: has no effect: services get addresses from the API server's --service-cidr alone"],
+      : [
+          "spec.cidrs: has no effect: Service addresses are allocated only from the API server's --service-cidr",
+        ],
 });
 
 function rangeCauses(range: string, index: number): Cause[] {
@@ -61,23 +65,25 @@ function rangeCauses(range: string, index: number): Cause[] {
 }
 
 export const ownedAddressKind = messageKind<OwnedAddress>(names.IPAddress, {
-  description: 'An address, by its name, and whose it is.',
+  description: 'An IPAddress records the owner of the IP address that it is named after.',
   nameError: (name) =>
     isIpAddress(name, 4) || isIpAddress(name, 6) ? undefined : 'must be a valid IP address in canonical form',
-  columns: [['ParentRef', 'Who has it.', ({ spec }) => ownerCell(spec?.parentRef ?? {})]],
+  columns: [
+    ['ParentRef', 'The object that owns the address.', ({ spec }) => ownerCell(spec?.parentRef ?? {})],
+  ],
   validate: ({ spec }) =>
     spec?.parentRef?.resource && spec.parentRef.name
       ? []
       : [
           {
             field: 'spec.parentRef',
-            message: 'must name a resource and its name',
+            message: 'must specify both resource and name',
             reason: 'FieldValueRequired',
           },
         ],
 });
 
-/** `services/default/web`, and with the group where there is one. */
+/** Formats the owner as `services/default/web`, with the API group after the resource if there is one. */
 function ownerCell({ group, resource = '', namespace, name = '' }: AddressOwner): string {
   return [group ? `${resource}.${group}` : resource, ...(namespace ? [namespace] : []), name].join('/');
 }

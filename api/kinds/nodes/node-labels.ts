@@ -1,20 +1,25 @@
-/** Labels of nodes: Gantry's own, and names that Kubernetes' once had. */
+/** Node labels: Gantry's own, and deprecated Kubernetes labels with their replacements. */
 
-/** none, or static: whole cores of Guaranteed tasks are theirs alone there. */
+/**
+ * The node's CPU policy: `none`, or `static`, under which Guaranteed tasks get exclusive use of their whole
+ * cores.
+ */
 export const cpuPolicyLabel = 'gantry.dev/cpu-policy';
 
-/** On nodes that are only objects: tasks seem to run there, and nothing is measured. */
+/**
+ * Marks a simulated node, which has no machine: tasks only appear to run on it, and no metrics are collected.
+ */
 export const simulatedLabel = 'gantry.dev/simulated';
 
-/** Of which NodePool a node is, and as which of its machines it was fetched. */
+/** The labels that name a node's NodePool and the pool machine that it was provisioned as. */
 export const poolLabel = 'gantry.dev/node-pool';
 export const machineLabel = 'gantry.dev/machine';
 
-/** What nodes share that fail together, and what is far from others. */
+/** The topology labels for a node's failure zone and region. */
 export const zoneLabel = 'topology.kubernetes.io/zone';
 export const regionLabel = 'topology.kubernetes.io/region';
 
-/** By the old name, which manifests still select nodes by: the one of today. */
+/** Maps deprecated label names, which manifests still use in node selectors, to their current names. */
 export const renamedLabels: Readonly<Record<string, string>> = {
   'beta.kubernetes.io/os': 'kubernetes.io/os',
   'beta.kubernetes.io/arch': 'kubernetes.io/arch',

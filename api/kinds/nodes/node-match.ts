@@ -1,11 +1,14 @@
-/** Whether a task may be on a node by the node's labels, name and taints: for the scheduler, and for who foresees it. Pure. */
+/**
+ * Matches tasks to nodes by labels, name and taints. Used by the scheduler and by code that predicts its
+ * decisions. Pure functions.
+ */
 import { type Labels, matchesLabels, type Requirement } from '../../meta/label-selector.ts';
 import type { Taint } from './node.ts';
 
-/** As in `affinity` of a task. */
+/** A node selector term, as in a task's `affinity`. */
 interface NodeTerm {
   matchExpressions?: Requirement[];
-  /** Their key is `metadata.name`. */
+  /** Requirements on `metadata.name`, the only supported field. */
   matchFields?: { operator: 'In' | 'NotIn'; values: string[] }[];
 }
 

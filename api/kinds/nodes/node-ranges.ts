@@ -1,6 +1,7 @@
 /**
- * Where tasks of each node have their addresses, and how to get there: a ConfigMap of the controllers' (controllers/node-ipam),
- * which every agent follows, as none may read the Nodes of others. An entry reads like a route:
+ * The ConfigMap that lists each node's task CIDRs and the node address to route them to.
+ * controllers/node-ipam writes it, and all node agents watch it because they may not read other Nodes.
+ * Entries look like routes:
  *
  *   n1: 10.64.0.0/24 via 10.0.0.11
  *   n2: 10.64.1.0/24 via 10.0.0.12 fd64:0:0:1::/64 via fd00::12
@@ -17,19 +18,19 @@ import type { Node } from './node.ts';
 
 export const nodeRanges = { namespace: systemNamespace, name: 'gantry-node-ranges' } as const;
 
-/** Reason of the node condition TaskNetworks: the node wants a part of the cluster's addresses for its tasks. */
+/** A reason of the node condition TaskNetworks: the node is waiting to be allocated a CIDR for its tasks. */
 export const awaitsRange = 'AwaitsAddresses';
 
-/** A node has one of each family that it has an address of. */
+/** A node's task CIDR. A node has one for each IP family in which it has an address. */
 export interface NodeRange {
   node: string;
-  /** Of its tasks: `10.64.0.0/24`. */
+  /** The CIDR of the node's tasks, such as `10.64.0.0/24`. */
   range: string;
-  /** The node's own, of the same family. */
+  /** The node's address in the same IP family. */
   address: string;
 }
 
-/** What is no entry is left out. */
+/** Parses the data of the node ranges ConfigMap, skipping malformed entries. */
 export function readNodeRanges(data: Readonly<Record<string, string>> = {}): NodeRange[] {
   return Object.entries(data).flatMap(([node, entry]) =>
     [...entry.matchAll(/(\S+) via (\S+)/g)].flatMap(([, range = '', address = '']) => {
@@ -46,7 +47,7 @@ export function nodeRangesData(ranges: readonly NodeRange[]): Record<string, str
   return data;
 }
 
-/** Undefined for what is no range of addresses. */
+/** Parses a CIDR. Returns undefined if it is invalid. */
 export function rangeOrNone(text: string | undefined): AddressRange | undefined {
   try {
     return parseRange(text ?? '');

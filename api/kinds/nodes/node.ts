@@ -1,5 +1,6 @@
 /**
- * Node (core/v1): one machine of the cluster, as its agent reports it. Kubernetes' schema, the fields Gantry uses.
+ * Node (core/v1): a machine in the cluster, as its agent reports it. The schema is the subset of the
+ * Kubernetes one that Gantry uses.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';
@@ -32,29 +33,29 @@ export const taintShape = closedObject(
     value: optional(Type.String()),
     effect: oneOf(
       ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
-      'What it does to tasks that do not tolerate it.',
+      'The effect of the taint on tasks that do not tolerate it.',
     ),
-    timeAdded: optional(time('When it was set.')),
+    timeAdded: optional(time('When the taint was added.')),
   },
-  { description: 'Keeps tasks away that do not tolerate it.' },
+  { description: 'A taint repels tasks that do not tolerate it.' },
 );
 
 const nodeSpecShape = closedObject(
   {
-    unschedulable: optional(flag('Cordoned: no new tasks.')),
+    unschedulable: optional(flag('Whether the node is cordoned, so that no new tasks are scheduled on it.')),
     taints: optional(
-      list(taintShape, 'Keep tasks away that do not tolerate them.', {
+      list(taintShape, 'The taints of the node, which repel tasks that do not tolerate them.', {
         mapKeys: ['key', 'effect'],
         mergeKey: false,
       }),
     ),
     providerID: optional(Type.String()),
     podCIDR: optional(Type.String()),
-    configSource: optional(kept('Not used.')),
-    externalID: optional(text('Not used.')),
+    configSource: optional(kept('Accepted for Kubernetes compatibility; not used.')),
+    externalID: optional(text('Accepted for Kubernetes compatibility; not used.')),
     podCIDRs: optional(Type.Array(Type.String(), { 'x-kubernetes-patch-strategy': 'merge' })),
   },
-  { description: 'What operators decided about the node.' },
+  { description: 'The desired state of the node.' },
 );
 
 const nodeInfoFields = [
@@ -72,17 +73,19 @@ const nodeInfoFields = [
 
 const nodeStatusShape = closedObject(
   {
-    capacity: optional(quantities('All the node has.')),
-    allocatable: optional(quantities('What tasks may have of it.')),
+    capacity: optional(quantities('The total resources of the node.')),
+    allocatable: optional(quantities('The resources of the node that are available to tasks.')),
     reclaimable: optional(
-      quantities('Cpu and memory that production tasks reserve and are not expected to use: it can be lent.'),
+      quantities(
+        'The CPU and memory that production tasks reserve but are not expected to use, available for overcommit.',
+      ),
     ),
     phase: optional(Type.String()),
     conditions: optional(conditionsShape),
     addresses: optional(
       list(
         closedObject({ type: text('InternalIP, Hostname, …'), address: Type.String() }),
-        'How to reach it.',
+        'The addresses at which the node is reachable.',
         { mergeKey: 'type' },
       ),
     ),
@@ -100,29 +103,29 @@ const nodeStatusShape = closedObject(
     devices: optional(
       list(
         closedObject({
-          name: text('Unique on the node.', { minLength: 1, maxLength: 63 }),
-          model: optional(text('What it is; label the node with it, so that tasks can select it.')),
+          name: text('The name of the device, unique on the node.', { minLength: 1, maxLength: 63 }),
+          model: optional(text('The device model. Add it as a node label so that tasks can select it.')),
         }),
-        'GPUs, each 1000 of gantry.dev/gpu-milli.',
+        'The GPUs of the node. Each provides 1000 units of gantry.dev/gpu-milli.',
         { mapKeys: ['name'], maxItems: 64 },
       ),
     ),
     volumeDirectory: optional(
-      text('Where it keeps volumes that outlive tasks; absent: it has no place for them.'),
+      text('The directory in which the node stores persistent volumes. If unset, the node cannot host them.'),
     ),
-    config: optional(kept('Not used.')),
-    features: optional(kept('What its runtime can do.')),
+    config: optional(kept('Accepted for Kubernetes compatibility; not used.')),
+    features: optional(kept("The features that the node's container runtime supports.")),
     runtimeHandlers: optional(list(kept('A runtime.'), 'Runtimes of the node.')),
-    volumesAttached: optional(list(kept('A volume.'), 'Volumes that are attached to it.')),
-    volumesInUse: optional(list(Type.String(), 'Volumes that its tasks have mounted.')),
+    volumesAttached: optional(list(kept('A volume.'), 'The volumes attached to the node.')),
+    volumesInUse: optional(list(Type.String(), 'The volumes mounted by tasks on the node.')),
     images: optional(
       list(
         closedObject({ names: Type.Array(Type.String()), sizeBytes: optional(Type.Integer()) }),
-        'Images loaded on it.',
+        'The container images present on the node.',
       ),
     ),
   },
-  { description: 'What the agent reports of the node.' },
+  { description: 'The observed state of the node, reported by its agent.' },
 );
 
 const nodeShape = objectShape(
@@ -145,32 +148,42 @@ export const nodeKind = defineKind<Node>({
   },
   columns: [
     nameColumn,
-    { name: 'Status', type: 'string', description: 'Ready or not, cordoned or not.', cell: nodeStatusCell },
-    { name: 'Roles', type: 'string', description: 'From its labels.', cell: rolesCell },
+    {
+      name: 'Status',
+      type: 'string',
+      description: 'Whether the node is ready, and whether it is cordoned.',
+      cell: nodeStatusCell,
+    },
+    {
+      name: 'Roles',
+      type: 'string',
+      description: 'The roles of the node, from its node-role.kubernetes.io labels.',
+      cell: rolesCell,
+    },
     {
       name: 'Age',
       type: 'date',
-      description: 'Since it joined.',
+      description: 'The time since the node joined the cluster.',
       cell: ({ metadata }) => metadata.creationTimestamp,
     },
     {
       name: 'Version',
       type: 'string',
-      description: 'Version of its agent.',
+      description: 'The version of the node agent.',
       cell: ({ status }) => status.nodeInfo?.kubeletVersion ?? '',
     },
     {
       name: 'Internal-IP',
       type: 'string',
       priority: 1,
-      description: 'Its address.',
+      description: 'The internal IP address of the node.',
       cell: ({ status }) => addressOf(status, 'InternalIP'),
     },
     {
       name: 'External-IP',
       type: 'string',
       priority: 1,
-      description: 'The address others reach it at, if it has one.',
+      description: 'The external IP address of the node, if any.',
       cell: ({ status }) => addressOf(status, 'ExternalIP'),
     },
     {
@@ -198,7 +211,7 @@ export const nodeKind = defineKind<Node>({
       name: 'Certificate',
       type: 'string',
       priority: 1,
-      description: 'Until when it is good, or what is wrong with it.',
+      description: 'When the node certificate expires, or the problem with it.',
       cell: ({ status }) => conditionOf(status.conditions, 'Certificate')?.message ?? '<unknown>',
     },
     {

@@ -1,6 +1,6 @@
 /**
- * metrics.k8s.io/v1beta1: what nodes and tasks use now. Computed when asked for, never stored, so these kinds
- * are in no registry; pods are tasks.
+ * metrics.k8s.io/v1beta1: the current resource usage of nodes and tasks (also served as pods). These kinds
+ * are computed on request and never stored, so they are not in the registry.
  */
 import Type from 'typebox';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -12,28 +12,32 @@ export const metricsGroup = 'metrics.k8s.io';
 const version = 'v1beta1';
 
 const measured = {
-  timestamp: time('When it was measured.'),
-  window: text('How long: the rate of cpu is an average over it.'),
+  timestamp: time('When the usage was measured.'),
+  window: text('The interval over which CPU usage is averaged.'),
 };
-const usage = quantities('cpu in cores, memory as working set.');
-const containers = list(closedObject({ name: Type.String(), usage }), 'One per running container.', {
-  mapKeys: ['name'],
-});
+const usage = quantities('The CPU usage in cores, and the memory working set.');
+const containers = list(
+  closedObject({ name: Type.String(), usage }),
+  'The usage of each running container.',
+  {
+    mapKeys: ['name'],
+  },
+);
 
 export const nodeMetricsKind = metricsKind(
   { kind: 'NodeMetrics', plural: 'nodes', namespaced: false },
   { ...measured, usage },
-  'What a node uses now.',
+  'The current resource usage of a node.',
 );
 const podMetricsKind = metricsKind(
   { kind: 'PodMetrics', plural: 'pods', namespaced: true },
   { ...measured, containers },
-  'What the containers of a task use now, as Kubernetes knows it.',
+  "The current resource usage of a pod's containers.",
 );
 const taskMetricsKind = metricsKind(
   { kind: 'TaskMetrics', plural: 'tasks', namespaced: true },
   { ...measured, containers },
-  'What the containers of a task use now.',
+  "The current resource usage of a task's containers.",
 );
 
 export const metricsKinds: readonly AnyKind[] = [nodeMetricsKind, podMetricsKind, taskMetricsKind];

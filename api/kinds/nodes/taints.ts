@@ -1,4 +1,4 @@
-/** Well-known taints. Apart from node.ts, so that clients need not load its schema. */
+/** Well-known taints. Separate from node.ts so that clients can use them without loading the Node schema. */
 
 /** Taints the control plane and the agents set. */
 export const taints = {
@@ -6,7 +6,7 @@ export const taints = {
   unreachable: 'node.kubernetes.io/unreachable',
   notReady: 'node.kubernetes.io/not-ready',
   unschedulable: 'node.kubernetes.io/unschedulable',
-  /** The node says it runs out of something (its conditions of the same name). */
+  /** Set while the node reports the pressure condition of the same name. */
   memoryPressure: 'node.kubernetes.io/memory-pressure',
   diskPressure: 'node.kubernetes.io/disk-pressure',
   pidPressure: 'node.kubernetes.io/pid-pressure',

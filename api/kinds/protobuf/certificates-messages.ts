@@ -1,4 +1,6 @@
-/** CertificateSigningRequest (certificates.k8s.io/v1). Read by notation.ts. */
+/**
+ * Protobuf message definitions for CertificateSigningRequest (certificates.k8s.io/v1), parsed by notation.ts.
+ */
 export const certificatesMessages = `
 CertificateSigningRequest: 1 metadata ObjectMeta, 2 spec! CertificateSigningRequestSpec,
   3 status CertificateSigningRequestStatus

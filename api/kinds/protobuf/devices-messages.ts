@@ -1,4 +1,6 @@
-/** Devices and claims of them (resource.k8s.io/v1). Read by notation.ts. */
+/**
+ * Protobuf message definitions for dynamic resource allocation (resource.k8s.io/v1), parsed by notation.ts.
+ */
 export const devicesMessages = `
 ResourceClaim: 1 metadata ObjectMeta, 2 spec! ResourceClaimSpec, 3 status ResourceClaimStatus
 ResourceClaimTemplate: 1 metadata ObjectMeta, 2 spec! ResourceClaimTemplateSpec

@@ -1,4 +1,7 @@
-/** FlowSchema, PriorityLevelConfiguration (flowcontrol.apiserver.k8s.io/v1) and RuntimeClass (node.k8s.io/v1). Read by notation.ts. */
+/**
+ * Protobuf message definitions for FlowSchema, PriorityLevelConfiguration (flowcontrol.apiserver.k8s.io/v1)
+ * and RuntimeClass (node.k8s.io/v1), parsed by notation.ts.
+ */
 export const flowControlMessages = `
 RuntimeClass: 1 metadata ObjectMeta, 2 handler!, 3 overhead Overhead, 4 scheduling Scheduling
 FlowSchema: 1 metadata ObjectMeta, 2 spec FlowSchemaSpec, 3 status FlowSchemaStatus

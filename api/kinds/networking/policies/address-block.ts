@@ -1,14 +1,17 @@
-/** Ranges as people write them in network policies: `172.17.5.3/16` is that whole network. */
+/**
+ * Address range arithmetic for the ipBlocks of network policies. Host bits are ignored: `172.17.5.3/16` means
+ * the whole /16.
+ */
 import { type AddressRange, networkOf } from '../../../../lib/ip-address.ts';
 
-/** Whether it is a part of `whole`, and not all of it. */
+/** Reports whether `part` is a strict subset of `whole`. */
 export function isWithin(part: AddressRange, whole: AddressRange): boolean {
   return (
     part.size < whole.size && part.base >= whole.base && part.base + part.size <= whole.base + whole.size
   );
 }
 
-/** All of the block, in order: what `except` names is left out. */
+/** Returns the address ranges of an ipBlock in order, without those in `except`. */
 export function blockRanges({ cidr, except = [] }: { cidr: string; except?: string[] }): AddressRange[] {
   const whole = networkOf(cidr);
   if (!whole) return [];
@@ -22,7 +25,7 @@ export function blockRanges({ cidr, except = [] }: { cidr: string; except?: stri
   });
 }
 
-/** Those that overlap or touch are one. */
+/** Merges ranges that overlap or are adjacent. */
 export function merged(ranges: readonly AddressRange[]): AddressRange[] {
   const found: AddressRange[] = [];
   for (const { base, size } of [...ranges].sort((left, right) => (left.base < right.base ? -1 : 1))) {

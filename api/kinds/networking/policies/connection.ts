@@ -1,6 +1,6 @@
 /**
- * Whether one task may connect to another, and what decides it: on the client's side the policies for who goes out, on the other those for
- * who comes in. Pure.
+ * Decides whether network policies allow a connection between two tasks, and why. The client's egress
+ * policies and the server's ingress policies must both allow it. Pure functions.
  */
 import type { Labels } from '../../../meta/label-selector.ts';
 import { hostAddresses } from '../../tasks/task-address.ts';
@@ -10,25 +10,25 @@ import { allowedBy } from './judge.ts';
 import type { NetworkPolicy, Protocol } from './network-policy.ts';
 import { elementsOf, ownAddresses } from './peer-groups.ts';
 
-/** A task, or with an address alone somebody outside of the cluster. */
+/** One end of a connection: a task, or an address outside the cluster if `task` is unset. */
 export interface Party {
   address: string;
   task?: Task;
-  /** Of the task's namespace. */
+  /** The labels of the task's namespace. */
   namespaceLabels?: Labels;
 }
 
 export type SideVerdict = { direction: Direction } & (
   | { allowed: true; why: 'Rule'; by: Allowance }
-  /** `SharedNetwork`: policies cannot tell who has no address of its own from its node. */
+  /** `SharedNetwork`: the task has no address of its own, so policies cannot distinguish it from its node. */
   | { allowed: true; why: 'NotSelected' | 'SharedNetwork' | 'OwnNode' | 'Itself' | 'Outside' }
-  /** By these, none of whose rules allows it. */
+  /** Denied: these policies select the task, and none of their rules allows the connection. */
   | { allowed: false; policies: string[] }
 );
 
 export interface ConnectionVerdict {
   allowed: boolean;
-  /** Of the client, then of the server. */
+  /** The decision for the client's egress, then for the server's ingress. */
   sides: [SideVerdict, SideVerdict];
 }
 

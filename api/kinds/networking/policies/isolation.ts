@@ -1,6 +1,6 @@
 /**
- * What network policies allow a task, as a list: policies add up, and who is selected by one for a direction may do in that direction
- * what is on the list, and nothing else. Pure.
+ * Computes the allow list that network policies give a task. Policies are additive: once a policy selects a
+ * task for a direction, only the listed traffic is allowed in that direction. Pure functions.
  */
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import { keyOf } from '../../../meta/object-meta.ts';
@@ -19,25 +19,31 @@ export interface PortRange {
 export type Peer = { group: PeerGroup } | { block: IpBlock };
 
 export interface Allowance {
-  /** `default/db`. */
+  /** The policy's namespace and name, such as `default/db`. */
   policy: string;
-  /** `ingress[0]`. */
+  /** The rule within the policy, such as `ingress[0]`. */
   rule: string;
-  /** Absent: everybody. */
+  /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
-  /** Absent: all, of every protocol. Of a group that has a port of its own, that alone counts. */
+  /**
+   * The allowed ports. If unset, all ports of all protocols are allowed, except that a peer group with a
+   * named port is allowed only that port.
+   */
   ports?: PortRange[];
 }
 
 export interface Isolation {
-  /** Those that select the task. */
+  /** The policies that select the task. */
   policies: string[];
   allowances: Allowance[];
 }
 
 type Selected = Pick<Task, 'metadata' | 'spec'>;
 
-/** `policies` may be all there are. Undefined: nothing is forbidden in this direction. */
+/**
+ * Returns the task's allow list for one direction, or undefined if it is unrestricted. `policies` may include
+ * policies that do not select the task.
+ */
 export function isolationOf(
   task: Selected,
   direction: Direction,
@@ -58,7 +64,7 @@ export function selects({ metadata, spec }: NetworkPolicy, task: Pick<Task, 'met
   );
 }
 
-/** By id: all whose addresses somebody has to know for the policy. */
+/** Returns the peer groups whose addresses are needed to enforce the policy, indexed by ID. */
 export function groupsOf(policy: NetworkPolicy): Map<string, PeerGroup> {
   const groups = (['Ingress', 'Egress'] as const)
     .filter((direction) => isAbout(policy, direction))
@@ -71,7 +77,9 @@ function isAbout({ spec }: NetworkPolicy, direction: Direction): boolean {
   return spec?.policyTypes?.includes(direction) ?? direction === 'Ingress';
 }
 
-/** `task`: whose ports have the names that a rule for who comes in speaks of. */
+/**
+ * Converts a policy's rules to allow list entries. Named ports in ingress rules are resolved against `task`.
+ */
 function allowancesOf(policy: NetworkPolicy, direction: Direction, task?: Selected): Allowance[] {
   const { ingress = [], egress = [] } = policy.spec ?? {};
   const namespace = policy.metadata.namespace ?? '';
@@ -104,7 +112,10 @@ function rangeOf({ protocol = 'TCP', port, endPort }: PolicyPort, task?: Selecte
   return first === undefined ? [] : [{ protocol, first, last: endPort ?? first }];
 }
 
-/** A port by its name is another number with each that has it; of addresses beyond the cluster nobody knows names. */
+/**
+ * Returns the peer groups for a named egress port. Its number differs for each destination pod, and ipBlocks
+ * are skipped because they have no port names.
+ */
 function namedPeers(
   { protocol = 'TCP', port }: PolicyPort,
   peers: readonly PolicyPeer[],

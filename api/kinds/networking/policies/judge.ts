@@ -1,22 +1,25 @@
-/** Whether a connection is allowed, and by which rule of which policy: what the kernel decides by the rules that agents make. Pure. */
+/**
+ * Finds the network policy rule that allows a connection, mirroring the kernel rules that node agents
+ * install. Pure functions.
+ */
 import { isInRange } from '../../../../lib/ip-address.ts';
 import { blockRanges } from './address-block.ts';
 import type { Allowance, Isolation, Peer } from './isolation.ts';
 import type { Protocol } from './network-policy.ts';
 import type { PeerGroup } from './peer-groups.ts';
 
-/** Seen from the task that is isolated. */
+/** A connection attempt, from the point of view of the isolated task. */
 export interface Attempt {
-  /** Of the other side. */
+  /** The address of the peer. */
   address: string;
   protocol: Protocol;
-  /** That is connected to, on whichever side it is. */
+  /** The destination port, regardless of which side the isolated task is on. */
   port: number;
-  /** Whether the element is one of the group's (peer-groups.ts). */
+  /** Reports whether an address, or address and port, belongs to the peer group (peer-groups.ts). */
   isIn: (group: PeerGroup, element: string) => boolean;
 }
 
-/** The first rule that allows it. */
+/** Returns the first rule that allows the connection, if any. */
 export function allowedBy({ allowances }: Isolation, attempt: Attempt): Allowance | undefined {
   return allowances.find(
     ({ peers, ports }) =>

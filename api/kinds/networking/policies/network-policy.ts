@@ -1,4 +1,4 @@
-/** NetworkPolicy (networking.k8s.io/v1): who may talk to the pods it selects, and to whom they may. */
+/** NetworkPolicy (networking.k8s.io/v1): the ingress and egress traffic allowed for the selected pods. */
 
 import { networkOf } from '../../../../lib/ip-address.ts';
 import type { Cause } from '../../../meta/api-error.ts';
@@ -39,9 +39,13 @@ const directions: readonly string[] = ['Egress', 'Ingress'];
 
 export const networkPolicyKind = messageKind<NetworkPolicy>(names.NetworkPolicy, {
   description:
-    'Who may talk to the pods it selects, and to whom they may. It holds for those with an address of their own.',
+    'A NetworkPolicy restricts the ingress and egress traffic of the selected pods. It applies only to pods that have their own IP address.',
   columns: [
-    ['Pod-Selector', 'Which pods.', ({ spec }) => formatLabelSelector(spec?.podSelector ?? {}) || '<none>'],
+    [
+      'Pod-Selector',
+      'The pods that the policy applies to.',
+      ({ spec }) => formatLabelSelector(spec?.podSelector ?? {}) || '<none>',
+    ],
   ],
   applyDefaults: ({ spec }) => {
     if (!spec) return;
@@ -71,7 +75,7 @@ function portCauses({ port, endPort }: PolicyPort, field: string): Cause[] {
     return [
       {
         field: `${field}.port`,
-        message: 'must be a number, or the name of a port: at most 15 of a-z, 0-9 and -',
+        message: 'must be a port number, or a port name of at most 15 characters (a-z, 0-9 and "-")',
       },
     ];
   if (endPort === undefined) return [];

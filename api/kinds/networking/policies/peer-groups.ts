@@ -1,7 +1,7 @@
 /**
- * The pods that a rule of a network policy names by labels, as a group that has the same id wherever it is named. A controller
- * keeps the addresses of each group in EndpointSlices (controllers/network-policy), which every agent follows: none may read the
- * labels of tasks of other nodes.
+ * A peer group is the set of pods that a network policy rule selects by label; identical selectors have the
+ * same group ID. A controller (controllers/network-policy) publishes each group's addresses in EndpointSlices
+ * that all node agents watch, because agents may not read the labels of tasks on other nodes.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -16,16 +16,19 @@ import { isTerminal } from '../../tasks/task-phase.ts';
 import type { Task } from '../../tasks/task-schema.ts';
 import type { PolicyPeer, Protocol } from './network-policy.ts';
 
-/** On the slices of a group: its id. They are in the system namespace, where nobody else can write them. */
+/**
+ * The label that holds the group ID on a peer group's EndpointSlices. They are in the system namespace so
+ * that ordinary users cannot write them.
+ */
 export const peersLabel = 'gantry.dev/network-peers';
 
 export interface PeerGroup {
   id: string;
-  /** Of this namespace alone; absent: of those that `namespaceSelector` finds. */
+  /** Limits the group to this namespace. If unset, `namespaceSelector` selects the namespaces. */
   namespace?: string;
   namespaceSelector?: LabelSelector;
   podSelector: LabelSelector;
-  /** Only those that have it, and there only the port that it is. */
+  /** Limits the group to pods that have this named port, and to that port. */
   port?: NamedPort;
 }
 
@@ -34,7 +37,7 @@ export interface NamedPort {
   protocol: Protocol;
 }
 
-/** `namespace`: the policy's own. */
+/** Builds the peer group for a policy peer. `namespace` is the policy's namespace. */
 export function peerGroup(
   { podSelector = {}, namespaceSelector }: PolicyPeer,
   namespace: string,
@@ -50,18 +53,22 @@ export function peerGroup(
   return { id, ...place, podSelector, ...(port ? { port } : {}) };
 }
 
-/** The addresses that are the task's alone, one of a family; none where it shares those of its node, or is over, or has none yet. */
+/**
+ * Returns the task's own IP addresses, one per family. Empty if the task uses the node's network, has
+ * terminated or has no address yet.
+ */
 export function ownAddresses({ spec, status }: Pick<Task, 'spec' | 'status'>): string[] {
   const { hostNetwork = true, offline = false } = spec;
   if (hostNetwork || offline || isTerminal(status.phase)) return [];
-  // Until it has its network, agents tell of its node's: to let these in would be to let in all that run there.
+  // Until a task's network is set up, the agent reports the node's addresses. Allowing those would allow
+  // everything on that node.
   const ofNode = hostAddresses({ status });
   return (status.addresses ?? []).filter((address) => !ofNode.includes(address));
 }
 
 /**
- * What the group has of the task: its addresses, with a port `10.64.0.5 . 8080`; nothing: it is not in the group. These are the
- * elements of the kernel's sets.
+ * Returns the elements that a task adds to a peer group's nftables set: its addresses, or `10.64.0.5 . 8080`
+ * for a named port. Empty if the task is not in the group.
  */
 export function elementsOf(group: PeerGroup, task: Task, namespaceLabels: Labels): string[] {
   const { namespace, namespaceSelector = {}, podSelector, port } = group;
