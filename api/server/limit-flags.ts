@@ -8,34 +8,38 @@ import { type StreamLimits, usualStreamLimits } from './http/upgrade.ts';
 import { defaultStorageSettings, type StorageSettings } from './writes/storage-limits.ts';
 
 const rows = {
-  'audit-log-maxsize': ['MiB', 'size at which the audit log is rotated', 16],
-  'audit-log-maxbackup': ['n', 'rotated audit logs that are kept', 3],
-  'max-requests-inflight': ['n', 'reads of all tenants in flight at once', defaultCapacities.reads],
+  'audit-log-maxsize': ['MiB', 'maximum size of the audit log before it is rotated', 16],
+  'audit-log-maxbackup': ['n', 'maximum number of rotated audit logs to retain', 3],
+  'max-requests-inflight': [
+    'n',
+    'maximum concurrent read requests across all tenants',
+    defaultCapacities.reads,
+  ],
   'max-mutating-requests-inflight': [
     'n',
-    'writes of all tenants in flight at once',
+    'maximum concurrent write requests across all tenants',
     defaultCapacities.writes,
   ],
   'max-long-running-requests': [
     'n',
-    'watches, logs and proxied requests of all tenants open at once',
+    'maximum concurrent watch, log and proxy requests across all tenants',
     defaultCapacities.longRunning,
   ],
-  'max-streams': ['n', 'exec, attach and port-forward open at once', usualStreamLimits.streams],
+  'max-streams': ['n', 'maximum concurrent exec, attach and port-forward streams', usualStreamLimits.streams],
   'max-stream-idle': [
     'seconds',
-    'a stream that carries nothing for so long is ended',
+    'close a stream after it has been idle for this long',
     usualStreamLimits.idleMs / 1000,
   ],
-  'max-stream-message': ['KiB', 'largest message a client may send in a stream, up to 1024', 1024],
+  'max-stream-message': ['KiB', 'maximum size of a client message in a stream (at most 1024)', 1024],
   'namespace-storage-limit': [
     'quantity',
-    'size of all objects of a namespace that lacks the annotation gantry.dev/storage-limit',
+    'maximum total size of the objects in a namespace, unless overridden by its gantry.dev/storage-limit annotation',
     formatBytes(defaultStorageSettings.namespaceBytes),
   ],
   'namespace-write-rate': [
     'quantity',
-    'bytes per second that the tenants of a namespace may write, sustained',
+    'maximum sustained bytes per second that tenants may write in a namespace',
     formatBytes(defaultStorageSettings.writeBytesPerSecond),
   ],
 } satisfies Record<string, [unit: string, description: string, byDefault: string | number]>;
@@ -61,14 +65,17 @@ export function addLimitFlags(command: Command): () => ServerLimits {
     );
 }
 
-/** `given` returns undefined for a flag that has its default. Throws ApiError BadRequest, which names the flag. */
+/**
+ * Parses the limit flags. `given` returns a flag's value, or undefined to use the default. Throws ApiError
+ * BadRequest naming the invalid flag.
+ */
 export function limitsOf(given: (name: LimitFlag) => string | undefined): ServerLimits {
   const textOf = (name: LimitFlag): string => given(name) ?? String(rows[name][2]);
   const invalid = (name: LimitFlag, wanted: string): ApiError =>
     new ApiError('BadRequest', `--${name} must be ${wanted}, not ${JSON.stringify(textOf(name))}`);
   const count = (name: LimitFlag): number => {
     const number = Number(textOf(name));
-    if (!Number.isSafeInteger(number) || number < 1) throw invalid(name, 'a whole number from 1 on');
+    if (!Number.isSafeInteger(number) || number < 1) throw invalid(name, 'a positive integer');
     return number;
   };
   const bytes = (name: LimitFlag): number => {
@@ -77,8 +84,8 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
     return wholeUnits(text);
   };
   const messageBytes = count('max-stream-message') * 1024;
-  // Agents accept no more.
-  if (messageBytes > usualStreamLimits.messageBytes) throw invalid('max-stream-message', '1024 at most');
+  // Node agents reject larger messages.
+  if (messageBytes > usualStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
   return {
     auditLog: { maxBytes: count('audit-log-maxsize') * 1024 ** 2, backups: count('audit-log-maxbackup') },

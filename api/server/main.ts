@@ -1,4 +1,4 @@
-/** The API server as a process: flags, files, signals. Everything else is server.ts. */
+/** The API server's entry point. It handles flags, files and signals; the server itself is in server.ts. */
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -67,38 +67,42 @@ const command = new Command('gantry-apiserver')
     ).env('GANTRY_ETCD_DATA_DIR'),
   )
   .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
-  .option('--port <n>', 'port to listen on; 0 takes any free one', '6443')
+  .option('--port <n>', 'port to listen on; 0 picks a free port', '6443')
   .option(
     '--advertise-address <ip>',
-    'IP address under which nodes and tasks reach this server: the Service kubernetes leads there',
+    'IP address at which nodes and tasks reach this server; the "kubernetes" Service routes to it',
   )
   .requiredOption(
     '--pki-dir <dir>',
-    'ca.crt, apiserver.crt/.key, apiserver-client.crt/.key, sa.key[, sa.pub]; secrets.keys is made there (required)',
+    'directory with ca.crt, apiserver.crt/.key, apiserver-client.crt/.key, sa.key and optionally sa.pub; secrets.keys is created there (required)',
   )
-  .option('--token-file <file>', 'bearer tokens, hashed')
-  .option('--oidc-issuer-url <url>', 'OpenID Connect provider whose tokens are good here; https')
-  .option('--oidc-client-id <id>', 'whom its tokens must be for')
-  .option('--oidc-username-claim <claim>', 'claim with the name of the user', 'sub')
+  .option('--token-file <file>', 'file of hashed static bearer tokens')
+  .option('--oidc-issuer-url <url>', 'HTTPS URL of the OpenID Connect provider whose tokens are accepted')
+  .option('--oidc-client-id <id>', 'client ID that OIDC tokens must have as their audience')
+  .option('--oidc-username-claim <claim>', 'OIDC claim to use as the user name', 'sub')
   .option(
     '--oidc-username-prefix <text>',
-    'put before names; - for none (default: the URL and #, none for email)',
+    'prefix for OIDC user names, or - for none (default: the issuer URL and #, or none for the email claim)',
   )
-  .option('--oidc-groups-claim <claim>', "claim with the user's groups")
-  .option('--oidc-groups-prefix <text>', 'put before groups')
-  .option('--oidc-required-claim <claim=value>', 'what tokens must have; may be repeated', append)
-  .option('--oidc-signing-algs <names>', 'how tokens may be signed', 'RS256')
-  .option('--oidc-ca-file <file>', 'authority of the provider, if it is no public one')
+  .option('--oidc-groups-claim <claim>', "OIDC claim to use as the user's groups")
+  .option('--oidc-groups-prefix <text>', 'prefix for OIDC group names')
+  .option(
+    '--oidc-required-claim <claim=value>',
+    'claim that OIDC tokens must contain; may be repeated',
+    append,
+  )
+  .option('--oidc-signing-algs <names>', 'allowed signing algorithms for OIDC tokens', 'RS256')
+  .option('--oidc-ca-file <file>', 'CA certificate of the OIDC provider, if it does not use a public CA')
   .option(
     '--authentication-config <file>',
-    'several issuers and rules, as an AuthenticationConfiguration (default: authentication.yaml in --pki-dir, if there)',
+    'AuthenticationConfiguration file with token issuers and their rules (default: authentication.yaml in --pki-dir, if it exists)',
   )
-  .option('--audit-log <file>', 'file of the audit log')
-  .option('--audit-policy-file <file>', 'which requests the audit log records: a Policy of audit.k8s.io/v1')
+  .option('--audit-log <file>', 'path of the audit log')
+  .option('--audit-policy-file <file>', 'audit.k8s.io/v1 Policy file that selects which requests are logged')
   .option('--dashboard-socket <file>', 'Unix socket of the dashboard process, which serves /ui')
   .option(
     '--service-cidr <range>',
-    'addresses of services are allotted from it; with a comma, a range of each IP family: 10.96.0.0/16,fd96::/112',
+    'CIDR range from which Service IPs are allocated; for dual-stack, one range per IP family: 10.96.0.0/16,fd96::/112',
     defaultServiceCidr,
   );
 const readLimits = addLimitFlags(command);
@@ -123,7 +127,7 @@ async function main(): Promise<void> {
   });
   const secretKeys = new KeyRing({ file: join(flags.pkiDir, 'secrets.keys') });
   await secretKeys.read().catch((error: unknown) => {
-    logger.error({ err: error }, 'Secrets cannot be read');
+    logger.error({ err: error }, 'failed to load the encryption keys; Secrets cannot be read');
   });
   const { issuers, following } = await tokenIssuers();
   following?.start();
@@ -171,7 +175,7 @@ async function main(): Promise<void> {
       : undefined;
   logger.info({ port, store: flags.store }, 'listening');
   stopOnSignal(async () => {
-    // Not awaited: a defragmentation may take minutes, and etcd finishes it by itself.
+    // Do not wait: defragmentation can take minutes, and etcd completes it without this process.
     void maintenance?.stop();
     await Promise.all([
       renewals.stop(),
@@ -186,22 +190,28 @@ async function main(): Promise<void> {
   });
 }
 
-/** Only `gantry server` sets up an etcd that the advice applies to; that of a local cluster is on the loopback interface. */
+/**
+ * Returns recovery advice for an etcd outage. It applies only to an etcd set up by `gantry server`, not to a
+ * local cluster's etcd on the loopback interface.
+ */
 function outageAdvice(): string | undefined {
   if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;
   return `etcd is unavailable: 'gantry status' shows its members; ${recoveryAdvice}`;
 }
 
-/** The Service `kubernetes` has an address of the same IP family. */
+/**
+ * Validates --advertise-address. The `kubernetes` Service needs a cluster IP of the same family, so
+ * --service-cidr must include that family.
+ */
 function refuseForeignAddress({ advertiseAddress, serviceCidr }: Flags): void {
   if (advertiseAddress === undefined) return;
   const family = familyOf(advertiseAddress);
   if (family === undefined) throw new RangeError('--advertise-address must be an IP address');
   if (!parseRanges(serviceCidr).some((range) => rangeFamily(range) === family))
-    throw new RangeError('--service-cidr has no range of the IP family of --advertise-address');
+    throw new RangeError('--service-cidr must include a range in the same IP family as --advertise-address');
 }
 
-/** Whoever renews them replaces the files. */
+/** Polls the certificate files and calls `onChange` when they are renewed. */
 function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles) => void): Loop {
   const read = (): Promise<ServerFiles> => readServerFiles(flags.pkiDir);
   return followFiles({
@@ -215,19 +225,22 @@ function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles)
   });
 }
 
-/** Whoever supervises this process starts it again, which opens the store anew. */
+/** Exits so that the supervisor restarts the process, which reopens the store. */
 function endForStore(): void {
-  logger.error('the store takes no more writes until it is opened again: ending');
+  logger.error('exiting because the store rejects all writes until it is reopened');
   process.exit(1);
 }
 
-/** Those of the flags; else those of a file, which is followed, and need not be there unless a flag names it. */
+/**
+ * Loads the token issuers from the --oidc-* flags, or otherwise from the authentication config file, which is
+ * reloaded when it changes. The file is optional unless --authentication-config is set.
+ */
 async function tokenIssuers(): Promise<{ issuers: TokenIssuers; following?: Loop }> {
   const { authenticationConfig, oidcCaFile } = flags;
   const parts = { clock: systemClock, logger };
   const single = issuerOfFlags(flags, oidcCaFile && (await readFile(oidcCaFile, 'utf8')));
   if (single && authenticationConfig !== undefined)
-    throw new RangeError('--authentication-config and --oidc-issuer-url exclude each other');
+    throw new RangeError('--authentication-config and --oidc-issuer-url are mutually exclusive');
   if (single) return { issuers: new TokenIssuers([single], parts) };
   const file = authenticationConfig ?? join(flags.pkiDir, 'authentication.yaml');
   const read = async (): Promise<IssuerConfig[]> =>
@@ -245,12 +258,15 @@ function auditLog(limits: ServerLimits): { audit?: AuditLog } {
   return {
     audit: fileAuditLog(flags.auditLog, {
       ...limits.auditLog,
-      onError: (error) => logger.error({ err: error }, 'the audit log cannot be written'),
+      onError: (error) => logger.error({ err: error }, 'failed to write the audit log'),
     }),
   };
 }
 
-/** The file is read again while the server runs; an invalid version leaves the previous one in force. */
+/**
+ * Loads the audit policy and reloads it when the file changes. If the new file is invalid, the previous
+ * policy stays in effect.
+ */
 async function auditPolicyOfFlags(): Promise<{ auditPolicy?: () => AuditPolicy; followingPolicy?: Loop }> {
   const file = flags.auditPolicyFile;
   if (file === undefined) return {};

@@ -1,7 +1,10 @@
-/** What /metrics shows. Names and labels are Kubernetes' where it has the same thing, so that its dashboards fit. */
+/**
+ * The Prometheus metrics served at /metrics. Where Kubernetes has an equivalent metric, the name and labels
+ * match, so that existing dashboards work.
+ */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 
-/** What a request was for. */
+/** The labels that identify a request's verb and target in metrics. */
 export interface RequestLabels {
   verb: string;
   group: string;
@@ -17,11 +20,11 @@ export interface RequestObservation extends RequestLabels {
   durationMs: number;
 }
 
-/** What gauges are read from: the watch cache, and the watches open on it. */
+/** The server state from which gauges are read: the watch cache, open watches and certificates. */
 export interface ObservedState {
   cache: { sizes(): Iterable<[kindId: string, objects: number]>; driftTotal: number; revision: number };
   hubs: { counts(): Iterable<[kind: WatchedKind, watches: number]> };
-  /** Until when they are good. */
+  /** The expiry time of each known certificate. */
   certificates: { all(): Iterable<[name: string, validity: { untilMs: number }]> };
 }
 
@@ -31,7 +34,7 @@ interface WatchedKind {
   plural: string;
 }
 
-/** Series that requests of one kind add to. */
+/** The counter and histograms for one combination of request labels. */
 interface RequestSeries {
   count: Counter.Internal;
   latencies: readonly Histogram.Internal<string>[];
@@ -50,14 +53,20 @@ const requestLabels = [
 const component = 'apiserver';
 const latencyBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 
-/** Kubernetes calls what opens a stream by one name, and everything else by its method. */
+/**
+ * Maps API verbs to the HTTP methods that Kubernetes uses as the `verb` label. Streaming requests are labeled
+ * CONNECT.
+ */
 const methodNames: Readonly<Record<string, string>> = {
   create: 'POST',
   update: 'PUT',
   deletecollection: 'DELETE',
 };
 const streamSubresources = new Set(['attach', 'exec', 'log', 'portforward', 'proxy']);
-/** Others are told as none: clients can make up as many as they like. */
+/**
+ * The subresources allowed as label values. Others are reported as empty, because clients could otherwise
+ * create unlimited series.
+ */
 const subresources = new Set([
   ...streamSubresources,
 
@@ -80,14 +89,14 @@ export class Metrics {
   readonly #latencies: readonly Histogram[];
   readonly #rejected: Counter;
   readonly #binds: Counter;
-  /** Finding a series by its labels takes longer than counting: each is looked for once. */
+  /** Caches series by label combination, because the lookup costs more than the increment. */
   readonly #series = new Map<string, RequestSeries>();
 
   constructor() {
     const registers = [this.#registry];
     this.#requests = new Counter({
       name: 'apiserver_request_total',
-      help: 'Requests answered.',
+      help: 'Number of completed API requests.',
       labelNames: [...requestLabels, 'code'],
       registers,
     });
@@ -95,7 +104,7 @@ export class Metrics {
       (name) =>
         new Histogram({
           name,
-          help: 'From the first byte to the answer; for watches to its beginning.',
+          help: 'Request latency in seconds. For watches, the time until the response starts.',
           labelNames: requestLabels,
           buckets: latencyBuckets,
           registers,
@@ -103,33 +112,37 @@ export class Metrics {
     );
     this.#rejected = new Counter({
       name: 'apiserver_rejected_requests_total',
-      help: 'Requests refused because too many were in flight: the lane was full, or the tenant had its share.',
+      help: 'Number of requests rejected because the in-flight limit of the request class or of the tenant was reached.',
       labelNames: ['lane', 'reason'],
       registers,
     });
     this.#binds = new Counter({
       name: 'apiserver_plan_binds_total',
-      help: 'Binds of plans, by what became of them: bound (or nominated), or the reason of the refusal.',
+      help: 'Number of task bindings in scheduler plans, by outcome: bound (including nominated) or the rejection reason.',
       labelNames: ['mode', 'outcome'],
       registers,
     });
   }
 
-  /** Gauges that are read when somebody looks. */
+  /** Registers the gauges that are read from the server state on each scrape. */
   observeState({ cache, hubs, certificates }: ObservedState): void {
-    const stored = { name: 'apiserver_storage_objects', help: 'Objects in the watch cache.' };
+    const stored = { name: 'apiserver_storage_objects', help: 'Number of objects in the watch cache.' };
     this.#gaugeBy(['resource'], stored, function* () {
       for (const [kind, size] of cache.sizes()) yield [{ resource: qualifiedName(kind) }, size];
     });
-    const watches = { name: 'apiserver_longrunning_requests', help: 'Open watches.' };
+    const watches = { name: 'apiserver_longrunning_requests', help: 'Number of open watches.' };
     this.#gaugeBy(['verb', 'group', 'version', 'resource', 'component'], watches, function* () {
       for (const [{ group, version, plural }, watchers] of hubs.counts())
         yield [{ verb: 'WATCH', group, version, resource: plural, component }, watchers];
     });
-    const drift = 'Objects the audit found different from the store; must stay 0.';
+    const drift =
+      'Number of cached objects that the consistency check found to differ from the store. Should always be 0.';
     this.#counter('store_cache_drift_total', drift, () => cache.driftTotal);
     this.#gauge('store_revision', 'Revision of the watch cache.', () => cache.revision);
-    const ends = { name: 'certificate_not_after_seconds', help: 'When a certificate ends, since the epoch.' };
+    const ends = {
+      name: 'certificate_not_after_seconds',
+      help: 'Expiry time of the certificate, in seconds since the Unix epoch.',
+    };
     this.#gaugeBy(['certificate'], ends, function* () {
       for (const [certificate, { untilMs }] of certificates.all()) yield [{ certificate }, untilMs / 1000];
     });
@@ -137,7 +150,10 @@ export class Metrics {
   }
 
   observeInFlight(read: () => Iterable<[lane: string, requests: number]>): void {
-    const inFlight = { name: 'apiserver_current_inflight_requests', help: 'Requests being answered.' };
+    const inFlight = {
+      name: 'apiserver_current_inflight_requests',
+      help: 'Number of requests currently in flight.',
+    };
     this.#gaugeBy(['lane', 'request_kind'], inFlight, function* () {
       for (const [lane, requests] of read())
         yield [{ lane, request_kind: lane.endsWith('read') ? 'readOnly' : 'mutating' }, requests];
@@ -145,16 +161,22 @@ export class Metrics {
   }
 
   #observeProcess(): void {
-    this.#gauge('process_resident_memory_bytes', 'Resident memory.', () => process.memoryUsage.rss());
-    this.#counter('process_cpu_seconds_total', 'Processor time, user and system.', () => {
+    this.#gauge('process_resident_memory_bytes', 'Resident memory size in bytes.', () =>
+      process.memoryUsage.rss(),
+    );
+    this.#counter('process_cpu_seconds_total', 'Total user and system CPU time in seconds.', () => {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1e6;
     });
     const startSeconds = performance.timeOrigin / 1000;
-    this.#gauge('process_start_time_seconds', 'When it started, since 1970.', () => startSeconds);
+    this.#gauge(
+      'process_start_time_seconds',
+      'Start time of the process, in seconds since the Unix epoch.',
+      () => startSeconds,
+    );
   }
 
-  /** Of something that is counted elsewhere. */
+  /** Registers a counter whose value is read from `read` on each scrape. */
   #counter(name: string, help: string, read: () => number): void {
     new Counter({
       name,
@@ -189,7 +211,7 @@ export class Metrics {
       labelNames,
       registers: [this.#registry],
       collect() {
-        // What is gone is not shown with its last value.
+        // Reset first, so that series that no longer exist are not reported with stale values.
         this.reset();
         for (const [labels, value] of read()) this.set(labels, value);
       },
@@ -229,7 +251,10 @@ export class Metrics {
   }
 }
 
-/** `core/pods` → `pods`, `gantry.dev/jobs` → `jobs.gantry.dev`. */
+/**
+ * Converts a kind ID to a qualified resource name: `core/pods` → `pods`, `gantry.dev/jobs` →
+ * `jobs.gantry.dev`.
+ */
 function qualifiedName(kindId: string): string {
   const [group, plural = ''] = kindId.split('/');
   return group === 'core' ? plural : `${plural}.${group}`;

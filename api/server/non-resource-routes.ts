@@ -1,6 +1,6 @@
 /**
- * The table of all paths that are not resources. handle-request.ts authenticates, limits, authorizes and audits each
- * request as its entry says, so a handler does none of that itself.
+ * The routing table for non-resource paths. handle-request.ts authenticates, limits, authorizes and audits
+ * each request as its entry specifies, so the handlers do not.
  */
 
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
@@ -24,7 +24,7 @@ import type { User } from './user.ts';
 /** The parts of the server that the handlers use. */
 export interface RouteServices {
   backend: Backend;
-  /** Absent where there are none outside the cluster. */
+  /** The external token issuers, such as OIDC providers. Undefined if there are none. */
   issuers: TokenIssuers | undefined;
   documents: ApiDocuments;
   healthChecks: readonly HealthCheck[];
@@ -48,15 +48,18 @@ interface Route<Request> {
   handle(services: RouteServices, request: Request): ApiResponse | Promise<ApiResponse>;
 }
 
-/** Served without authentication, and also during a restore. */
+/** A route that is served without authentication, even during a restore. */
 interface PublicRoute extends Route<PathRequest> {
   permission: 'public';
   lane: 'dashboard' | 'unlimited';
 }
 
-/** Runs in the caller's read or write lane. */
+/** A route that requires authentication and counts toward the caller's read or write concurrency limit. */
 export interface ProtectedRoute extends Route<AuthenticatedRequest> {
-  /** What the user must be allowed to do. Throws ApiError for a request that is too malformed to tell. */
+  /**
+   * Returns the permission that the request requires. Throws ApiError if the request is too malformed to
+   * determine it.
+   */
   permission(request: AuthenticatedRequest): RequestAttributes | 'granted';
 }
 
@@ -70,7 +73,7 @@ function secretKeysPermission(asked: AuthenticatedRequest): RequestAttributes | 
   return isKeyExchange(asked) ? 'granted' : clusterAdmin(asked);
 }
 
-/** A GET route that Roles grant by its path. */
+/** Creates a GET-only route that RBAC authorizes as a non-resource URL. */
 function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): ProtectedRoute {
   return {
     paths,
@@ -84,7 +87,10 @@ function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): P
 
 const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
 
-/** Also serves every path without an entry, because API groups are added and removed at run time. */
+/**
+ * The discovery route. It is also the fallback for unlisted paths, because API groups are added and removed
+ * at run time.
+ */
 const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], answerDiscovery);
 
 export const nonResourceRoutes: readonly NonResourceRoute[] = [
@@ -163,7 +169,8 @@ function answerDiscovery(
   const document = documents.at(path, headers['accept']);
   if (!document) throw noSuchResource();
   const { body, contentType, etag } = document;
-  // Caches replace their stored headers by those of a 304, so both responses must have the same.
+  // HTTP caches replace their stored headers with those of a 304 response, so the 200 and 304 responses must
+  // have the same headers.
   const shared = { 'content-type': contentType, etag, vary: 'Accept' };
   if (headers['if-none-match'] === etag) return bytesResponse(304, Buffer.alloc(0), shared);
   return bytesResponse(200, body, shared);

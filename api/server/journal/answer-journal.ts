@@ -1,6 +1,8 @@
 /**
- * `GET /journal?from=…&to=…` (milliseconds since the epoch), with `namespace`, `kind`, `name` and `job` as filters, `about=Job/web`
- * for one thing and its tasks, and `notable=true` for what is not everyday: lines of JSON, a JournalEntry each. Who may list the events of a namespace may read of it, but not of the one that had its name before.
+ * Serves `GET /journal?from=…&to=…` (milliseconds since the epoch) as JSON Lines, one JournalEntry per line.
+ * `namespace`, `kind`, `name` and `job` filter the entries, `about=Job/web` selects one object and its tasks,
+ * and `notable=true` omits routine entries. A user who can list events in a namespace can read its entries,
+ * but not those of an earlier namespace with the same name.
  */
 import { isAbout, isNotable, type JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { names } from '../../kinds/names.ts';
@@ -52,14 +54,15 @@ export function answerJournal(
     (name === undefined || isAbout(entry, { kind, name })) &&
     (!notable || isNotable(entry));
   const lines = async function* (): AsyncGenerator<Buffer> {
-    // Who has just changed something finds it. A store that takes nothing can still be read.
+    // Flush pending entries so that a client sees its own recent changes. Ignore errors, because reads still
+    // work when the store rejects writes.
     await journal.write().catch(() => {});
     const since = await pastBegins({ cache, store, grants }, { user, kind: names.Event, namespace });
     const fromMs = since === undefined ? askedMs : Math.max(askedMs, Date.parse(since));
     let text = '';
     for await (const entry of readJournal(store, { fromMs, toMs })) {
       if (fits(entry)) text += `${JSON.stringify(entry)}\n`;
-      // Entries are small, and each piece that is sent has its price.
+      // Batch the small entries, because each chunk that is sent has a fixed cost.
       if (text.length < pieceCharacters) continue;
       yield Buffer.from(text);
       text = '';

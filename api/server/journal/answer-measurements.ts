@@ -1,7 +1,9 @@
 /**
- * `GET /measurements?of=cluster|node|queue|namespace|job|task`: Measurements, of all or of those that `namespace`, `name` and `job` (of
- * tasks) leave, `from` and `to` in milliseconds since 1970 or the `last` (`10m`), in steps of at least `step` (`10m`). Who may read the objects may read
- * what they used: of the cluster, who may list nodes; of a namespace, who may list its tasks.
+ * Serves the metrics history at `GET /measurements?of=cluster|node|queue|namespace|job|task`. `namespace`,
+ * `name` and (for tasks) `job` filter the series. The time range is `from` and `to` in milliseconds since the
+ * epoch, or `last` (such as `10m`); `step` sets the minimum resolution. Reading an object's usage requires
+ * permission to read the object. Cluster totals require listing nodes, and namespace totals require listing
+ * that namespace's tasks.
  */
 import { type MeasuredThing, type Measurements, measuredThings } from '../../kinds/history/measurements.ts';
 import { names } from '../../kinds/names.ts';
@@ -69,15 +71,15 @@ function questionOf(query: URLSearchParams): Question {
   if (!of) throw badParameter('of', text, `must be one of ${measuredThings.join(', ')}`);
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
   if (namespace !== undefined && of !== 'job' && of !== 'task')
-    throw badParameter('namespace', namespace, 'only jobs and tasks are in one');
-  if (job !== undefined && of !== 'task') throw badParameter('job', job, 'only tasks are of one');
+    throw badParameter('namespace', namespace, 'applies only to of=job and of=task');
+  if (job !== undefined && of !== 'task') throw badParameter('job', job, 'applies only to of=task');
   const one = name ?? job;
   if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))
-    throw badParameter(name === undefined ? 'job' : 'name', one, 'needs its namespace beside it');
+    throw badParameter(name === undefined ? 'job' : 'name', one, 'requires the namespace parameter');
   return { of, namespace, name, job };
 }
 
-/** The kind that a user must be allowed to read. */
+/** For each measurement target, the kind that the user must be allowed to read. */
 const kindsMeasured = {
   cluster: names.Node,
   node: names.Node,

@@ -1,4 +1,4 @@
-/** What of a write is worth a line in the journal. Pure. */
+/** Converts API writes to journal entries, skipping routine ones. Pure functions. */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
@@ -18,7 +18,9 @@ export type Write = Parameters<WriteObserver['note']>[0];
 
 const eventKind = kindId(names.Event);
 const taskKind = kindId(names.Task);
-/** Steps of each task on its way; where it went, and how it ended, are told. */
+/**
+ * Routine task lifecycle events that the journal omits. It records only a task's placement and termination.
+ */
 const quiet = new Set([
   'Pulling',
   'Pulled',
@@ -39,7 +41,7 @@ export function journalEntry(
   return author && ofChange(kind, { current, next }, author);
 }
 
-/** Those of events.k8s.io have other names for the same. */
+/** Converts an events.k8s.io Event to the field names of a core/v1 Event. */
 function inCoreWords(event: AnyObject): Event {
   const { regarding, note, ...rest } = event as AnyObject & { regarding?: object; note?: string };
   return { involvedObject: regarding ?? {}, message: note, ...rest } as unknown as Event;
@@ -65,7 +67,9 @@ function ofEvent(
   };
 }
 
-/** Its end: reported, or gone before that. */
+/**
+ * Returns a journal entry if the task has just reached a terminal phase, or was deleted before reaching one.
+ */
 function ofTask(
   kind: AnyKind,
   current: CachedObject,
@@ -75,7 +79,7 @@ function ofTask(
   const phase = next && String(next.status?.['phase']);
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
   if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
-  // A pod has no words for its job.
+  // Use the stored Task, because the Pod view has no field for the job.
   const task = (kind.view || !next ? current.parse() : next) as unknown as Task;
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];
@@ -106,7 +110,7 @@ function ofTask(
   };
 }
 
-/** What it was to make way for, if its stand-in came first. */
+/** Returns the reason why the task was removed, if a replacement was started for it first. */
 function whyLeft({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};
   return message ? [message] : [];
@@ -114,7 +118,7 @@ function whyLeft({ status }: Task): string[] {
 
 type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 
-/** Otherwise it has written nothing. */
+/** Returns whether the container has ever started. A container that never started has no logs. */
 function hasRun({ state, lastState, restartCount }: ContainerStatus): boolean {
   const { running, terminated } = state;
   const isOver = terminated !== undefined && terminated.reason !== 'ContainerNotStarted';
@@ -126,7 +130,7 @@ function ofChange(kind: AnyKind, { current, next }: ObjectChange, author: Author
   if (!metadata) return undefined;
   const { namespace, name, uid } = metadata;
   const what = !current ? 'Created' : next ? 'Changed' : 'Deleted';
-  // Without spreads, which take V8 longer than all the rest.
+  // Avoid object spreads here: in V8 they take longer than the rest of this function.
   const entry: JournalEntry = {
     time: timestamp(author.nowMs),
     kind: kind.kind,

@@ -1,6 +1,7 @@
 /**
- * The journal of the cluster: what happened, for weeks, in bundles beside the registry. Each API server writes down what was
- * written through it; what it has not stored yet when it dies is lost, a few seconds' worth.
+ * The cluster journal: a record of changes and events that is retained for weeks, in compressed bundles
+ * outside the registry prefix. Each API server records the writes that it handles. If a server crashes, up to
+ * a few seconds of unflushed entries are lost.
  */
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -29,9 +30,9 @@ export interface JournalParts {
 }
 
 const writeEveryMs = 5_000;
-/** While the store takes nothing, the oldest go. */
+/** The maximum number of buffered entries. While the store rejects writes, the oldest entries are dropped. */
 const mostWaiting = 100_000;
-/** Some milliseconds to compress. */
+/** The maximum number of entries in a bundle. Compressing this many takes a few milliseconds. */
 const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
 const usualBytes = 64 << 20;
@@ -43,7 +44,7 @@ export class Journal implements WriteObserver {
   readonly #writer: Loop;
   readonly #trimmer: Loop;
   #addedBytes = 0;
-  /** Two writes at once would store the same entries. */
+  /** Serializes flushes, because concurrent flushes would store the same entries twice. */
   readonly #turns = new InFlightLimit(1);
   #waiting: JournalEntry[] = [];
 
@@ -71,19 +72,19 @@ export class Journal implements WriteObserver {
     await this.write().catch(() => {});
   }
 
-  /** Of a write that is stored. */
+  /** Buffers a journal entry for a committed write. */
   note(write: Write): void {
     const { clock, logger } = this.#parts;
     try {
       const entry = journalEntry(write, clock.now());
       if (entry) this.#waiting.push(entry);
     } catch (error) {
-      // What is written is written: whoever asked for it must not hear of this.
-      logger.warn({ err: error, kind: write.kind.kind }, 'a write has no line in the journal');
+      // The write is already committed, so a journal error must not fail the request.
+      logger.warn({ err: error, kind: write.kind.kind }, 'failed to create a journal entry for a write');
     }
   }
 
-  /** Stores what has been noted. */
+  /** Flushes the buffered entries to the store. */
   write(): Promise<void> {
     return this.#turns.run(() => this.#writeWaiting());
   }
@@ -106,7 +107,7 @@ export class Journal implements WriteObserver {
       this.#waiting = this.#waiting.slice(entries.length);
       this.#addedBytes += value.length;
     }
-    // An hour of fast writes could fill the store.
+    // Trim early after many writes, because waiting for the hourly trim could fill the store.
     if (this.#addedBytes < usualBytes / 2) return;
     this.#addedBytes = 0;
     this.#trimmer.wake();
@@ -121,14 +122,17 @@ async function entriesOf(bundle: Buffer): Promise<JournalEntry[]> {
   return JSON.parse((await promisify(inflateRaw)(bundle)).toString());
 }
 
-/** Bundles are in the order of their first entry. */
+/**
+ * Formats a time with zero padding, so that keys sort chronologically. A bundle's key has the time of its
+ * first entry.
+ */
 export const keyTime = (epochMs: number): string =>
   String(Math.max(0, Math.trunc(epochMs))).padStart(15, '0');
 
-/** Longest time from the first to the last entry of a bundle; while the store is away, it grows. */
+/** The longest expected time span of one bundle. The span grows while the store is unavailable. */
 const longestBundleMs = 600_000;
 
-/** What happened from one moment to another, in the order it was written down. */
+/** Yields the journal entries between `fromMs` and `toMs`, in stored order. */
 export async function* readJournal(
   store: Store,
   { fromMs, toMs }: { fromMs: number; toMs: number },
@@ -145,8 +149,8 @@ export async function* readJournal(
 }
 
 /**
- * When the journal is larger than `mostBytes`, the namespaces that use the most lose their oldest entries. Entries about
- * cluster-scoped objects count as one more namespace.
+ * Trims the journal if it is larger than `mostBytes`, by removing the oldest entries of the namespaces that
+ * use the most space. Entries about cluster-scoped objects count as one more namespace.
  */
 export async function boundJournal(store: Store, mostBytes: number = usualBytes): Promise<void> {
   let total = 0;
@@ -168,12 +172,12 @@ export async function boundJournal(store: Store, mostBytes: number = usualBytes)
       else if (size - bytes > share) tooLarge.set(namespace, size - bytes);
       else tooLarge.delete(namespace);
     }
-    // Another server that trims at the same time has counted the same excess: only one of them may remove it.
+    // Stop on a conflict: another API server is trimming the same excess, and it must be removed only once.
     if (kept.length < entries.length && !(await replaceBundle(store, bundle, kept))) return;
   }
 }
 
-/** Each entry with its part of the compressed size of the bundle. */
+/** Returns each entry of a bundle with its share of the bundle's compressed size. */
 async function weighed(bundle: Buffer): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {
   const entries = await entriesOf(bundle);
   const lengths = entries.map((entry) => JSON.stringify(entry).length);
@@ -185,7 +189,9 @@ async function weighed(bundle: Buffer): Promise<{ entry: JournalEntry; namespace
   }));
 }
 
-/** It keeps its lease. False when it has changed since it was read. */
+/**
+ * Replaces a bundle's entries and keeps its lease. Returns false if the bundle has changed since it was read.
+ */
 async function replaceBundle(
   store: Store,
   { key, modRevision, leaseId }: KeyValue,

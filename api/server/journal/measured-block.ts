@@ -1,14 +1,15 @@
 /**
- * Some steps of measurements of many things, as one value of the store: compressed text, the times in its first line, then a
- * line for each thing, so that who wants one thing reads no other. Pure but for the compression.
+ * A block holds several consecutive samples for many objects in one store value. It is compressed text: the
+ * first line has the timestamps, and each further line has one object, so that a reader parses only the
+ * objects it needs. Has no side effects.
  */
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { Measure } from '../../kinds/history/measurements.ts';
 
-/** What one thing has at one time. */
+/** The metric values of one object at one point in time. */
 export type Measured = Partial<Record<Measure, number>>;
-/** By key: `namespace/name`, or `name`. */
+/** The metric values of many objects at one point in time, keyed by `namespace/name` or `name`. */
 export type Sample = ReadonlyMap<string, Measured>;
 
 type Column = (number | null)[];
@@ -21,7 +22,7 @@ export interface Block {
 
 export async function encodeBlock({ times, things }: Block): Promise<Buffer> {
   const lines = [...things].map(([key, columns]) => {
-    // Most do not change within a block.
+    // Store a constant column as a single value. Most metrics do not change within a block.
     const short = Object.entries(columns).map(([name, column]) => [
       name,
       column.every((value) => value === column[0]) ? column[0] : column,
@@ -52,7 +53,7 @@ export async function decodeBlock(
   return { times, things };
 }
 
-/** The block with one more time. */
+/** Returns a copy of the block with one sample appended. */
 export function withSample({ times, things }: Block, atMs: number, sample: Sample): Block {
   const next = new Map<string, Columns>();
   for (const key of new Set([...things.keys(), ...sample.keys()])) {
@@ -67,7 +68,10 @@ export function withSample({ times, things }: Block, atMs: number, sample: Sampl
   return { times: [...times, atMs], things: next };
 }
 
-/** One step of what were several: the mean of what is used, with the least and the most; of all else, the last. */
+/**
+ * Downsamples a range of samples to one: the mean, minimum and maximum for CPU and memory usage, and the last
+ * value for all other metrics.
+ */
 function oneStepOf(columns: Columns, from: number, to: number): Measured {
   const within = (measure: Measure): number[] =>
     (columns[measure] ?? []).slice(from, to).filter((value) => value !== null);
@@ -86,12 +90,15 @@ function oneStepOf(columns: Columns, from: number, to: number): Measured {
   return step;
 }
 
-/** Three digits are all that anybody reads, and half as many bytes. */
+/** Rounds to three significant digits, which is precise enough for display and halves the stored size. */
 export function rounded(value: number): number {
   return Number(value.toPrecision(3));
 }
 
-/** Steps of at least that length; each ends at the last of its times. */
+/**
+ * Downsamples a block to one sample per `stepMs` interval. Each sample has the last timestamp of its
+ * interval.
+ */
 export function inSteps({ times, things }: Block, stepMs: number): Block {
   const ends: number[] = [];
   for (const [at, timeMs] of times.entries()) {

@@ -1,7 +1,8 @@
 /**
- * A day of measurements in the store: every minute a sample for the last hours, and every ten minutes one step made of them for
- * the day. Each API server tries; whoever comes first in a minute measures, and the others see that it is there. What is in the
- * store is continued, so that no restart loses more than the minute it falls into.
+ * Records one day of metrics history in the store: one sample per minute for the last hours, and ten-minute
+ * aggregates for the whole day. Every API server runs this loop; the first one in each minute takes the
+ * sample and the others skip it. Samples are appended to the stored blocks, so a restart loses at most one
+ * minute.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -32,11 +33,11 @@ import {
 import { takeSample } from './take-sample.ts';
 
 const minuteMs = 60_000;
-/** Things in one value: some hundred kilobytes. */
+/** The maximum number of objects in one store value, which limits it to a few hundred kilobytes. */
 const thingsInPart = 4_000;
-/** Of each level. Together 64 MiB. */
+/** The storage limit per target type and resolution. The limits add up to 64 MiB. */
 const mostBytes = (thing: MeasuredThing): number => (thing === 'task' ? 17 : 3) << 20;
-/** Servers that were started together do not all measure at once. */
+/** The maximum random delay, so that API servers that started together do not all sample at once. */
 const spreadMs = 10_000;
 
 type Parts = Pick<Backend, 'cache' | 'summaries' | 'clock' | 'random' | 'logger' | 'store'>;
@@ -60,7 +61,7 @@ export class MeasurementKeeper {
       clock,
       logger,
       step: async () => {
-        // With the next minute: caches of a server that starts have other things to do.
+        // Skip the first iteration, because the caches are still busy right after startup.
         if (this.#loop.turns > 0) await this.measure();
         const nextMs = (Math.floor(clock.now() / minuteMs) + 1) * minuteMs + this.#offsetMs;
         return nextMs - clock.now();
@@ -76,7 +77,7 @@ export class MeasurementKeeper {
     return this.#loop.stop();
   }
 
-  /** Once a minute, whoever does it. */
+  /** Takes and stores a sample, unless any API server has already done so in this minute. */
   async measure(): Promise<void> {
     const nowMs = this.#parts.clock.now();
     const [before] = await this.#partsOf(fine, 'cluster', nowMs);
@@ -90,7 +91,10 @@ export class MeasurementKeeper {
     if (!before) await this.#keepSteps(nowMs);
   }
 
-  /** Makes steps of the day of the minutes that are complete, also of those that a server left behind. */
+  /**
+   * Aggregates completed one-minute blocks into ten-minute samples, including blocks that another server did
+   * not aggregate.
+   */
   async #keepSteps(nowMs: number): Promise<void> {
     const { store } = this.#parts;
     const startMs = startOf(fine, nowMs);
@@ -107,7 +111,7 @@ export class MeasurementKeeper {
     }
   }
 
-  /** False when another server was quicker. */
+  /** Appends a sample to the stored blocks. Returns false if another API server wrote first. */
   async #append(level: Level, thing: MeasuredThing, atMs: number, sample: Sample): Promise<boolean> {
     const stored = await this.#partsOf(level, thing, atMs);
     const known = new Set(stored.flatMap(({ block }) => [...block.things.keys()]));
@@ -146,7 +150,7 @@ export class MeasurementKeeper {
   }
 }
 
-/** Deletes blocks under `prefix`, whose keys are in the order of time, until the rest fits into `maxBytes`. */
+/** Deletes the oldest blocks under `prefix` until the rest fit in `maxBytes`. Keys sort chronologically. */
 async function removeOldest(store: Parts['store'], prefix: string, maxBytes: number): Promise<void> {
   const sizes: { key: string; bytes: number }[] = [];
   for await (const { key, value } of allUnder(store, prefix)) sizes.push({ key, bytes: value.length });

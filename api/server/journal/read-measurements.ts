@@ -1,4 +1,7 @@
-/** Where measurements are in the store, and how they are read: by the minute for the last hours, in steps of ten minutes for the day. */
+/**
+ * Defines the store layout of the metrics history and reads it. The resolution is one minute for the last
+ * hours and ten minutes for the last day.
+ */
 import type { MeasuredThing } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
 import { allUnder } from '../objects/all-under.ts';
@@ -6,7 +9,7 @@ import { measurementPrefix } from '../objects/keys.ts';
 import { keyTime } from './journal.ts';
 import { type Block, decodeBlock, type Measured } from './measured-block.ts';
 
-/** `blockMs`: how much is in one value of the store. */
+/** One resolution of the metrics history. `blockMs` is the time span that one store value covers. */
 export interface Level {
   name: string;
   stepMs: number;
@@ -42,11 +45,14 @@ export interface Period {
 
 interface Query extends Period {
   isWanted: (key: string) => boolean;
-  /** No sample from before this time is used, not even as part of a step that ends later. */
+  /** Excludes all samples before this time, including aggregates that start earlier and end later. */
   notBeforeMs?: number;
 }
 
-/** What is kept of a time: by the minute as far as there are minutes, before that in steps of ten. */
+/**
+ * Reads the metrics history of a period: one-minute samples where they exist, and ten-minute samples before
+ * that.
+ */
 export async function readMeasured(
   store: Store,
   thing: MeasuredThing,
@@ -61,7 +67,7 @@ export async function readMeasured(
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
   const { times, things } = joined([steps, minutes]);
-  // A stored block also names what was measured only before that time.
+  // Drop objects that have samples only before `notBeforeMs`, so that their names are not returned.
   if (notBeforeMs > 0)
     for (const [key, columns] of things)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))
@@ -85,7 +91,7 @@ export async function readLevel(
   return joined(blocks, { fromMs, toMs });
 }
 
-/** In the order of time; parts of one time become one. */
+/** Merges blocks in chronological order, combining blocks that cover the same timestamps. */
 function joined(blocks: readonly Block[], period?: Period): Block {
   const { fromMs, toMs } = period ?? { fromMs: 0, toMs: Number.POSITIVE_INFINITY };
   const all = new Set(blocks.flatMap(({ times }) => times));

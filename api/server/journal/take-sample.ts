@@ -1,4 +1,7 @@
-/** What the cluster, its nodes, queues, namespaces, jobs and running tasks use, request and may have at this moment. */
+/**
+ * Samples the current usage, requests and limits of the cluster and its nodes, queues, namespaces, jobs and
+ * running tasks.
+ */
 
 import type { MeasuredThing } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -16,20 +19,23 @@ import type { Backend } from '../call.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { type Measured, rounded, type Sample } from './measured-block.ts';
 
-/** Of the cluster there is one. */
+/** The key of the single cluster-wide series. */
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
-/** Tasks beyond these are measured as parts of their job alone. */
+/**
+ * The maximum number of tasks with their own series. Further tasks count only toward totals such as their
+ * job's.
+ */
 const mostTasks = 20_000;
 
-/** What does not change while a task runs. */
+/** The task fields that sampling needs, cached per object revision. */
 interface TaskFacts {
   uid: string;
   node: string | undefined;
-  /** What it is a part of, beside the cluster: thing and key. */
+  /** The aggregates that the task counts toward, besides the cluster, as pairs of target type and key. */
   groups: [MeasuredThing, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';
-  /** Requests and limits, while it holds room. */
+  /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
   held: Measured;
 }
 
@@ -55,7 +61,7 @@ export async function takeSample(
     const used = state === 'running' ? usedOf(usage.get(uid)) : {};
     const measured = { ...held, ...used, [state]: 1 };
     for (const [thing, key] of groups) sums.add(thing, key, measured);
-    // What they use is in the numbers of nodes.
+    // Leave out the task's usage, because the node's own usage already includes it.
     sums.add('cluster', clusterKey, { ...held, [state]: 1 });
     if (node !== undefined) sums.add('node', node, { ...held, [state]: 1 });
     if (state === 'running' && tasks++ < mostTasks) sums.add('task', object.key, { ...held, ...used });
@@ -63,7 +69,7 @@ export async function takeSample(
   return sums.samples();
 }
 
-/** Adds up what belongs together. */
+/** Sums metric values by target type and key. */
 class Sums {
   readonly #things = new Map<MeasuredThing, Map<string, Measured>>();
 
@@ -79,7 +85,7 @@ class Sums {
   samples(): Map<MeasuredThing, Sample> {
     for (const keys of this.#things.values())
       for (const sum of keys.values()) {
-        // One without a limit may use as much as there is.
+        // If any container has no limit, the total has no limit either.
         if (sum.cpuLimits === Number.POSITIVE_INFINITY) delete sum.cpuLimits;
         if (sum.memoryLimits === Number.POSITIVE_INFINITY) delete sum.memoryLimits;
         if (sum.cpu !== undefined) sum.cpu = rounded(sum.cpu);

@@ -1,10 +1,10 @@
-/** Everything that the store has under a prefix, page by page, in the order of the keys. */
+/** Iterates over all store entries under a prefix in key order, reading one page at a time. */
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
 
 export interface Extent {
-  /** Default: as it is when each page is read. */
+  /** The revision to read at. If unset, each page is read at the latest revision. */
   revision?: Revision;
-  /** Only keys behind this one. */
+  /** If set, only keys that sort after this key are returned. */
   after?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * One object at one revision, as the watch cache and the verbs hold it: the bytes of the wire, and what
- * selectors need, parsed the first time somebody asks. Immutable.
+ * An immutable object at one revision, as held by the watch cache and the verb handlers. It stores the
+ * serialized JSON, and lazily parses the labels and fields that selectors need.
  */
 import type { AnyKind, View } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -17,13 +17,19 @@ interface SelectableMeta {
   fields: Readonly<Record<string, string | undefined>>;
 }
 
-/** Says something of an object; nobody changes what it gives. */
+/** Derives a value from an object. The result is cached and must not be modified. */
 type Reader<T> = (object: AnyObject) => T;
 
-/** By the bytes of what is on its way to the store: what selectors need of it. */
+/**
+ * Precomputed selector labels and fields of objects that are about to be stored, keyed by their serialized
+ * bytes.
+ */
 const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
 
-/** `value` was made from `object` and is about to be stored: selectors of `kinds` will not have to parse it. */
+/**
+ * Records the selector labels and fields of `object` before its serialized `value` is stored, so that the
+ * cache does not have to parse it again.
+ */
 export function describeValue(value: Buffer, object: AnyObject, kinds: readonly AnyKind[]): void {
   const metas = kinds.filter(({ view }) => !view).map((kind) => readMeta(kind, object));
   if (metas.length > 0) described.set(value, metas);
@@ -33,12 +39,15 @@ export class CachedObject {
   /** `namespace/name`, or `name`. */
   readonly key: string;
   readonly revision: Revision;
-  /** JSON with the resourceVersion in it. */
+  /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
-  /** By kind, latest first: another version or view of a kind, or a new definition, may have other fields. */
+  /**
+   * Cached selector labels and fields per kind, newest first. Each version, view or updated definition of a
+   * kind may have different selectable fields.
+   */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
-  /** The custom kind that shows the object as it is stored. */
+  /** The custom kind for which the stored bytes are known to need no conversion, pruning or defaulting. */
   #fits: AnyKind | undefined;
 
   constructor(key: string, revision: Revision, bytes: Buffer) {
@@ -54,7 +63,7 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // A store in this process may keep the bytes for long.
+    // Remove the entry now, because an in-process store may keep the buffer alive for a long time.
     if (metas) described.delete(value);
     return object;
   }
@@ -65,8 +74,8 @@ export class CachedObject {
   }
 
   /**
-   * The object as the kind's version, or view, shows it. An object that only a webhook can convert stays as it is:
-   * `VersionConverter` reads those.
+   * Returns the object converted to the kind's version or view. An object that needs a conversion webhook is
+   * returned unchanged; use `VersionConverter` for that case.
    */
   inVersion(kind: AnyKind): CachedObject {
     if (kind.view) return this.#shownBy(kind.view);
@@ -79,7 +88,7 @@ export class CachedObject {
     return JSON.parse(this.bytes.toString()) as AnyObject;
   }
 
-  /** Those whose selectors have been asked about. */
+  /** The kinds for which selector labels and fields are cached. */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);
   }
@@ -94,17 +103,20 @@ export class CachedObject {
     return this.#selectable(kind).fields[field];
   }
 
-  /** The version in its apiVersion. */
+  /** The version part of the object's apiVersion. */
   get storedVersion(): string {
     return this.fact(versionOf);
   }
 
-  /** Deletion was asked for. */
+  /** Whether the object has a deletionTimestamp. */
   get terminating(): boolean {
     return this.fact(isTerminating);
   }
 
-  /** What `read` says of the object. Each reader is asked once, so it must be a function that is made once. */
+  /**
+   * Returns the result of `read` for this object. Results are cached by function identity, so do not pass a
+   * newly created closure.
+   */
   fact<T>(read: Reader<T>): T {
     this.#facts ??= new Map();
     if (!this.#facts.has(read)) this.#facts.set(read, read(this.parse()));
@@ -116,7 +128,10 @@ export class CachedObject {
     return new CachedObject(this.key, this.revision, withRevision(shown, this.revision));
   }
 
-  /** Versions differ in apiVersion alone; but the object may be older than the fields and defaults of its kind. */
+  /**
+   * Converts the object to a version of a custom kind. Only apiVersion differs between versions, but the
+   * schema may have changed since the object was stored, so pruning and defaulting are applied too.
+   */
   #definedBy(kind: AnyKind): CachedObject {
     const object = this.parse();
     object.apiVersion = apiVersionOf(kind);

@@ -1,8 +1,8 @@
 /** Divides a budget of bytes among namespaces, for trimming the history and the journal. */
 
 /**
- * The largest cap for which `sizes`, each cut to the cap, fit into `budget` together (max-min fairness): only the
- * largest lose anything. Infinite when all fit as they are.
+ * Returns the largest per-item cap at which `sizes` fit in `budget` (max-min fairness), so that only the
+ * largest items are trimmed. Returns Infinity if everything already fits.
  */
 export function fairShare(sizes: Iterable<number>, budget: number): number {
   const ascending = [...sizes].sort((left, right) => left - right);

@@ -1,12 +1,18 @@
 /**
- * Keys of the store: `/registry/<group|core>/<plural>/[<namespace>/]<name>` for objects, and
- * `/registry/allocations/<node>` for what is bound to a node, `/registry/claims/<what>` for what one object
- * alone may have, `/registry/disruptions/<budget>` and `/registry/quotas/<namespace>` for who took from a budget or a
- * quota last, `/registry/apiservers/<address>` for the API servers that run and `/registry/tokenkeys/<address>` for how their
- * tokens are known, outside any served kind. While `/registry/restoring` is there, a backup is put back.
- * `/versions/<group|core>/<plural>/[<namespace>/]<name>/<change>` is for what an object was before a change; no cache
- * watches it. `/journal/<time>-<id>` is a bundle of what happened then, and `/measurements/<step>/<thing>/<time>/<part>` what some
- * things used and requested from then on.
+ * The key layout of the store:
+ *
+ * - `/registry/<group|core>/<plural>/[<namespace>/]<name>`: API objects.
+ * - `/registry/allocations/<node>`: the tasks bound to a node.
+ * - `/registry/claims/<what>`: a value that only one object may hold, such as an IP address.
+ * - `/registry/disruptions/<budget>`, `/registry/quotas/<namespace>`: the last consumer of a disruption
+ *   budget or quota.
+ * - `/registry/apiservers/<address>`: the running API servers.
+ * - `/registry/tokenkeys/<address>`: the keys that verify each API server's tokens.
+ * - `/registry/restoring`: exists while a backup is being restored.
+ * - `/versions/<group|core>/<plural>/[<namespace>/]<name>/<change>`: an object's state before a change. No
+ *   cache watches these.
+ * - `/journal/<time>-<id>`: a bundle of journal entries.
+ * - `/measurements/<step>/<thing>/<time>/<part>`: a block of the metrics history.
  */
 import type { KindNames } from '../../kinds/names.ts';
 
@@ -23,7 +29,10 @@ const quotaPrefix = '/registry/quotas/';
 export const versionPrefix = '/versions/';
 export const journalPrefix = '/journal/';
 export const measurementPrefix = '/measurements/';
-/** Means nothing: who writes it beside a key outside the registry tells the caches how far the store is. */
+/**
+ * A key with no content. Writing it together with a key outside `/registry/` lets the watch caches observe
+ * the new store revision.
+ */
 export const progressKey = '/registry/progress';
 
 type StoredNames = Pick<KindNames, 'group' | 'plural' | 'viewOf'>;
@@ -55,17 +64,23 @@ export function isClaimKey(key: string): boolean {
   return key.startsWith(claimPrefix);
 }
 
-/** `claim` is `addresses/10.96.0.7`: what one object alone may have. */
+/**
+ * Returns the key that reserves a unique value for one object. An example of `claim` is
+ * `addresses/10.96.0.7`.
+ */
 export function claimKey(claim: string): string {
   return claimPrefix + claim;
 }
 
-/** `budget` is `jobs/default/web`. */
+/**
+ * Returns the key that records the last disruption under a budget. An example of `budget` is
+ * `jobs/default/web`.
+ */
 export function disruptionKey(budget: string): string {
   return disruptionPrefix + budget;
 }
 
-/** Written whenever something is created in a namespace that has quotas. */
+/** Returns the key that is written on every create in a namespace that has quotas. */
 export function quotaKey(namespace: string): string {
   return quotaPrefix + namespace;
 }
@@ -74,7 +89,7 @@ export function tokenKeyKey(address: string): string {
   return tokenKeyPrefix + address;
 }
 
-/** Whether it is a record that each of several writers of one transaction may write. */
+/** Returns whether several writes that are batched into one transaction may all write this key. */
 export function isSharedKey(key: string): boolean {
   return isAllocationKey(key) || key.startsWith(quotaPrefix);
 }
@@ -83,23 +98,25 @@ export function isVersionKey(key: string): boolean {
   return key.startsWith(versionPrefix);
 }
 
-/** Of the object that a version's key belongs to; '' for a cluster-scoped one. */
+/**
+ * Returns the namespace of the object that a history key belongs to, or '' if the object is cluster-scoped.
+ */
 export function namespaceOfVersion(key: string): string {
   const [_group, _plural, ...rest] = key.slice(versionPrefix.length).split('/');
   return rest.length > 2 ? rest[0]! : '';
 }
 
-/** Of all objects of a kind, or of those in a namespace. */
+/** Returns the key prefix of the history of all objects of a kind, optionally within one namespace. */
 export function versionsPrefix(kind: StoredNames, namespace?: string): string {
   return `${versionPrefix}${kindId(kind)}/${namespace === undefined ? '' : `${namespace}/`}`;
 }
 
-/** Of all that is kept of the past of one object. */
+/** Returns the key prefix of the history of one object. */
 export function versionsKey(kind: StoredNames, key: string): string {
   return `${versionPrefix}${kindId(kind)}/${key}/`;
 }
 
-/** `address` is `10.0.0.1:6443`. */
+/** Returns the key under which a running API server registers. An example of `address` is `10.0.0.1:6443`. */
 export function apiServerKey(address: string): string {
   return apiServerPrefix + address;
 }

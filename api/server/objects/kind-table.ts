@@ -1,6 +1,6 @@
 /**
- * Which kinds are served. Everything the server says about itself (paths, discovery, OpenAPI, the
- * closed authorization table's resources) is derived from here; custom kinds come and go at run time.
+ * The table of served kinds. Paths, discovery, OpenAPI and the resources of the built-in authorization table
+ * are all derived from it. Custom kinds are added and removed at run time.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -29,24 +29,24 @@ export class KindTable {
     );
   }
 
-  /** In the order they were added. */
+  /** Returns all served kinds in the order they were added. */
   all(): readonly ServedKind[] {
     return [...this.#byPath.values()];
   }
 
-  /** Serves one more kind, or a new definition of one that is served. */
+  /** Adds a kind, or replaces the definition of an existing kind. */
   put(kind: AnyKind): void {
     this.#put(kind);
     for (const listener of this.#listeners) listener();
   }
 
-  /** Serves one kind no more. */
+  /** Stops serving a kind. */
   remove(kind: Pick<AnyKind, 'group' | 'version' | 'plural'>): void {
     this.#byPath.delete(pathKey(kind.group, kind.version, kind.plural));
     for (const listener of this.#listeners) listener();
   }
 
-  /** Calls `listener` after every change; returns what ends that. */
+  /** Calls `listener` after every change. Returns a function that unsubscribes it. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -1,13 +1,16 @@
-/** The rules of ObjectMeta that hold for every kind. Pure; expects the schema of metadata to hold. */
+/**
+ * Validates the ObjectMeta rules that apply to all kinds. Pure functions; the metadata must already have
+ * passed schema validation.
+ */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { customResourceFinalizer } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import type { AnyObject, ObjectMeta } from '../../meta/object-meta.ts';
 
-/** Kubernetes' limit for annotations; no honest labels come near it. */
+/** Kubernetes' size limit for annotations. It also applies to labels, which normally stay far below it. */
 const maxMapBytes = 256 * 1024;
-/** Finalizers of Kubernetes' own that are not a domain and a name. */
+/** The standard Kubernetes finalizers, which are exempt from the `domain/name` format. */
 const plainFinalizers = ['kubernetes', 'orphan', 'foregroundDeletion', customResourceFinalizer];
 
 export function validateMetadata(kind: AnyKind, object: AnyObject, old?: AnyObject): Cause[] {
@@ -30,7 +33,8 @@ function nameCauses({ strategy }: AnyKind, { name, generateName }: ObjectMeta): 
       { field: 'metadata.name', message: 'name or generateName is required', reason: 'FieldValueRequired' },
     ];
   }
-  // Five characters are put behind the prefix, so it may end in what a name may not.
+  // Validate the prefix with a five-character suffix, because a prefix may end in a character that a name may
+  // not.
   return causeIf('metadata.generateName', nameError(`${generateName}xxxxx`));
 }
 
@@ -55,7 +59,10 @@ function annotationCauses(annotations: ObjectMeta['annotations'] = {}): Cause[] 
   );
 }
 
-/** Beyond the limit nothing else is looked at: it bounds the work for hostile objects. */
+/**
+ * Checks the total size of a label or annotation map. Callers skip per-key validation if it is too large,
+ * which bounds the work for hostile objects.
+ */
 function sizeCauses(field: string, map: Record<string, string>): Cause[] {
   let bytes = 0;
   for (const [key, value] of Object.entries(map)) bytes += Buffer.byteLength(key) + Buffer.byteLength(value);
@@ -85,7 +92,10 @@ function ownerCauses({ ownerReferences = [], uid }: ObjectMeta): Cause[] {
   return [...causes, ...causeIf('metadata.ownerReferences', problem)];
 }
 
-/** As in Kubernetes, those of custom objects may be one word: cert-manager's is `finalizer.acme.cert-manager.io`. */
+/**
+ * Validates finalizers. As in Kubernetes, custom objects may use names without a slash, such as
+ * cert-manager's `finalizer.acme.cert-manager.io`.
+ */
 function finalizerCauses(
   { storageVersion }: AnyKind,
   { finalizers = [] }: ObjectMeta,
@@ -97,7 +107,7 @@ function finalizerCauses(
       qualifiedNameError(finalizer) ??
       (isCustom || finalizer.includes('/') || plainFinalizers.includes(finalizer)
         ? undefined
-        : 'must be a domain and a name, such as example.com/cleanup');
+        : 'must be a domain-qualified name, such as example.com/cleanup');
     return causeIf(`metadata.finalizers[${index}]`, problem);
   });
   const added = finalizers.filter((finalizer) => !old?.finalizers?.includes(finalizer));

@@ -1,7 +1,7 @@
 /**
- * Objects as the store holds them: JSON with apiVersion, kind and metadata first, and without a
- * resourceVersion, because the store's own revision is the version. On the way out the revision is spliced
- * into the bytes; nothing is parsed or printed again.
+ * The stored form of objects: JSON that starts with apiVersion, kind and metadata. It has no resourceVersion,
+ * because the store revision serves as the version. On reads, the revision is spliced into the bytes without
+ * parsing or serializing again.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -11,7 +11,9 @@ import type { Revision } from '../../store/store.ts';
 const metadataOpening = '"metadata":{';
 const versionOpening = '"resourceVersion":"';
 
-/** The stored form: of the kind, and in the version, that is stored. `before`: what it replaces there. */
+/**
+ * Serializes an object in its storage kind and version. `before` returns the stored object that it replaces.
+ */
 export function encodeObject(
   { group, storageVersion, view }: Pick<AnyKind, 'group' | 'storageVersion' | 'view'>,
   object: AnyObject,
@@ -24,13 +26,19 @@ export function encodeObject(
   return Buffer.from(JSON.stringify({ apiVersion, kind, metadata: storedMetadata, ...rest }));
 }
 
-/** The form on the wire. Not from the shared pool: one small survivor would keep 8 KiB alive. */
+/**
+ * Returns the stored bytes with the resourceVersion inserted. Avoids Node's shared buffer pool, where one
+ * small long-lived object would keep 8 KiB alive.
+ */
 export function withRevision(stored: Buffer, revision: Revision): Buffer {
   const at = stored.indexOf(metadataOpening) + metadataOpening.length;
   return splice(stored, { at, remove: 0, insert: `${versionOpening}${revision}",` });
 }
 
-/** The same object at another revision (the last state of a deleted object carries the deletion's). */
+/**
+ * Returns the bytes with a different resourceVersion. A deleted object's last state uses this to carry the
+ * revision of the deletion.
+ */
 export function replaceRevision(wire: Buffer, from: Revision, to: Revision): Buffer {
   const at = wire.indexOf(metadataOpening) + metadataOpening.length + versionOpening.length;
   return splice(wire, { at, remove: String(from).length, insert: String(to) });
@@ -47,7 +55,7 @@ function splice(
   return result;
 }
 
-/** Whether two JSON values say the same; the order of keys and undefined fields do not count. */
+/** Returns whether two JSON values are equal, ignoring key order and undefined fields. */
 export function sameJson(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return false;

@@ -1,9 +1,9 @@
 /**
- * The fields of an object that belong to the server: what a new object starts with, what an update may not
- * touch, how a deletion goes. Pure; the same for every kind.
+ * Manages the server-owned fields of an object: their initial values, what an update cannot change, and the
+ * steps of deletion. Pure functions that apply to every kind.
  *
- *   created ──▶ live ──delete──▶ terminating (grace or finalizers) ──▶ gone
- *                └────────────── delete, nothing to wait for ────────▶ gone
+ *   created ──▶ live ──delete──▶ terminating (grace or finalizers) ──▶ removed
+ *                 └────────────── delete, nothing to wait for ───────▶ removed
  */
 
 import type { Random } from '../../../lib/random.ts';
@@ -28,7 +28,10 @@ export function newUid(random: Random): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
-/** Clears what a client may not set; the name is settled already. Runs before the kind's defaults. */
+/**
+ * Clears the fields that a client may not set on create. Runs after the name is chosen and before the kind's
+ * defaulting.
+ */
 export function startObject(kind: AnyKind, draft: AnyObject): void {
   draft.apiVersion = apiVersionOf(kind);
   draft.kind = kind.kind;
@@ -48,14 +51,17 @@ export function startObject(kind: AnyKind, draft: AnyObject): void {
   if (kind.statusSubresource) delete draft.status;
 }
 
-/** Gives the new object its identity. Runs after the defaults: kinds tell a new object by its missing uid. */
+/**
+ * Sets the uid, generation and creationTimestamp of a new object. Runs after defaulting, which recognizes new
+ * objects by their missing uid.
+ */
 export function stampObject(draft: AnyObject, { nowMs, random }: { nowMs: number; random: Random }): void {
   draft.metadata.uid = newUid(random);
   draft.metadata.generation = 1;
   draft.metadata.creationTimestamp = timestamp(nowMs);
 }
 
-/** The update as it will be stored: `proposed` with the server's fields, and the status, of `old`. */
+/** Returns `proposed` with the server-owned fields, and the status, copied from `old`. */
 export function carryServerFields(kind: AnyKind, proposed: AnyObject, old: AnyObject): AnyObject {
   const { resourceVersion: _version, ...kept } = proposed.metadata;
   const metadata = {
@@ -79,8 +85,9 @@ export function carryServerFields(kind: AnyKind, proposed: AnyObject, old: AnyOb
 }
 
 /**
- * `old` with the status of `proposed`; with its annotations too, where the kind is Kubernetes' own: its clients write both
- * at once, as kube-controller-manager numbers the versions of Deployments.
+ * Returns `old` with the status of `proposed`. For standard Kubernetes kinds the annotations are copied too,
+ * because clients update both together: kube-controller-manager sets a Deployment's revision annotation this
+ * way.
  */
 export function withStatusOf(kind: AnyKind, proposed: AnyObject, old: AnyObject): AnyObject {
   const { status: _status, ...rest } = old;
@@ -93,7 +100,7 @@ export function withStatusOf(kind: AnyKind, proposed: AnyObject, old: AnyObject)
   return proposed.status === undefined ? rest : { ...rest, status: proposed.status };
 }
 
-/** Counts the generation up when anything but metadata and status changed. */
+/** Increments the generation if anything other than metadata and status has changed. */
 export function countGeneration(kind: AnyKind, next: AnyObject, old: AnyObject): void {
   const outside = new Set(['metadata', 'status', ...(kind.strategy.fieldsOutsideGeneration ?? [])]);
   const fields = new Set([...Object.keys(next), ...Object.keys(old)]);
@@ -104,7 +111,7 @@ export function countGeneration(kind: AnyKind, next: AnyObject, old: AnyObject):
   }
 }
 
-/** What an object that is being deleted still allows: finalizers may go, none may come. */
+/** Validates an update to a terminating object: finalizers may be removed but not added. */
 export function deletionCauses(next: AnyObject, old: AnyObject): Cause[] {
   if (old.metadata.deletionTimestamp === undefined) return [];
   const before = old.metadata.finalizers ?? [];
@@ -119,7 +126,7 @@ export function deletionCauses(next: AnyObject, old: AnyObject): Cause[] {
   ];
 }
 
-/** Nothing and nobody has to be waited for any more. */
+/** Returns whether a terminating object can be removed: its grace period is zero and it has no finalizers. */
 export function isDoneDeleting({ metadata }: AnyObject): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds = 0, finalizers = [] } = metadata;
   return deletionTimestamp !== undefined && deletionGracePeriodSeconds === 0 && finalizers.length === 0;
@@ -131,7 +138,10 @@ export interface DeleteOptions {
   preconditions?: { uid?: string; resourceVersion?: string };
 }
 
-/** The object as a delete leaves it; whether it can go at once is `isDoneDeleting`. */
+/**
+ * Returns the object marked for deletion. Use `isDoneDeleting` to check whether it can be removed
+ * immediately.
+ */
 export function markDeleted(kind: AnyKind, old: AnyObject, options: DeleteOptions, nowMs: number): AnyObject {
   const { finalizers: _finalizers, ...metadata } = old.metadata;
   const finalizers = finalizersAfter(old, options.propagationPolicy);
@@ -147,7 +157,10 @@ export function markDeleted(kind: AnyKind, old: AnyObject, options: DeleteOption
   return next;
 }
 
-/** The first delete sets the deadline; later ones may bring it forward, never put it off. */
+/**
+ * Returns the deletion timestamp and grace period. The first delete sets them; later deletes can shorten the
+ * grace period but never extend it.
+ */
 function deadlineAfter(
   kind: AnyKind,
   old: AnyObject,
@@ -164,7 +177,8 @@ function deadlineAfter(
       deletionGracePeriodSeconds: wanted,
     };
   }
-  // Nothing left to wait for (usual 0) counts as asking for no grace.
+  // If the object no longer needs a grace period (its default is 0), treat the request as
+  // gracePeriodSeconds=0.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };
@@ -178,7 +192,7 @@ function finalizersAfter({ metadata }: AnyObject, policy: DeleteOptions['propaga
   return policy === 'Orphan' ? [...others, orphanFinalizer] : others;
 }
 
-/** Throws ApiError Conflict when the object is not the one the caller means. */
+/** Throws ApiError Conflict if the object's uid or resourceVersion does not match the preconditions. */
 export function checkPreconditions(
   resource: { group: string; plural: string },
   old: AnyObject,
@@ -221,7 +235,7 @@ export function notFound(resource: { group: string; plural: string }, name: stri
   });
 }
 
-/** `jobs.gantry.dev`, `nodes`: how messages name a resource. */
+/** Returns the resource name as used in messages, such as `jobs.gantry.dev` or `nodes`. */
 export function qualified({ group, plural }: { group: string; plural: string }): string {
   return group === '' ? plural : `${plural}.${group}`;
 }

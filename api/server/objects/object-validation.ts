@@ -1,6 +1,6 @@
 /**
- * Everything an object must satisfy before it is stored: its shape, its metadata, its schema, the rules of
- * its kind. The order matters: rules of a kind may trust that the schema holds.
+ * Validates an object before it is stored: its structure, metadata, schema and kind-specific rules. The order
+ * matters, because kind-specific rules assume that the object matches the schema.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -18,8 +18,8 @@ export { validateMetadata };
 export type FieldValidation = 'Strict' | 'Warn' | 'Ignore';
 
 /**
- * A decoded body as an object of the kind: apiVersion and kind must be the kind's (absent ones are filled
- * in), metadata must be an object. Throws ApiError BadRequest.
+ * Checks that a decoded body is an object of the kind. apiVersion and kind must match and are filled in if
+ * missing; metadata must be an object. Throws ApiError BadRequest.
  */
 export function objectOf({ kind }: Pick<ServedKind, 'kind'>, body: unknown): AnyObject {
   if (!isJsonObject(body)) throw new ApiError('BadRequest', 'the body of the request must be a JSON object');
@@ -30,7 +30,7 @@ export function objectOf({ kind }: Pick<ServedKind, 'kind'>, body: unknown): Any
   if (body['apiVersion'] !== apiVersion || body['kind'] !== kind.kind) {
     throw new ApiError(
       'BadRequest',
-      `the object is a ${shortText(body['apiVersion'])} ${shortText(body['kind'])}, but this path takes ${apiVersion} ${kind.kind}`,
+      `the object is a ${shortText(body['apiVersion'])} ${shortText(body['kind'])}, but this path expects ${apiVersion} ${kind.kind}`,
     );
   }
   if (!isJsonObject(body['metadata'])) throw new ApiError('BadRequest', 'metadata must be an object');
@@ -38,8 +38,8 @@ export function objectOf({ kind }: Pick<ServedKind, 'kind'>, body: unknown): Any
 }
 
 /**
- * Strict: throws BadRequest naming the unknown fields. Warn: drops them and returns warnings.
- * Ignore: drops them.
+ * Handles unknown fields according to the fieldValidation level. Strict throws BadRequest, Warn drops them
+ * and returns warnings, and Ignore drops them silently.
  */
 export function checkFields(served: ServedKind, object: AnyObject, level: FieldValidation): string[] {
   if (level === 'Ignore') {
@@ -58,7 +58,10 @@ function unknownFieldText({ path, suggestion }: UnknownField): string {
   return `unknown field ${JSON.stringify(path)}${suggestion === undefined ? '' : ` (did you mean ${JSON.stringify(suggestion)}?)`}`;
 }
 
-/** One cause per field: tools can point at the place in the user's file. */
+/**
+ * Returns the error for unknown fields, with one cause per field so that tools can point to the line in the
+ * user's file.
+ */
 function strictDecodingError({ kind, version }: AnyKind, unknown: readonly UnknownField[]): ApiError {
   return new ApiError(
     'BadRequest',
@@ -67,7 +70,10 @@ function strictDecodingError({ kind, version }: AnyKind, unknown: readonly Unkno
   );
 }
 
-/** As far as the object makes sense: it may still be changed before it is validated. */
+/**
+ * Applies defaults without rejecting an invalid object, which may still be mutated before validation.
+ * Kind-specific defaults are applied only if the schema is satisfied.
+ */
 export function fillDefaults({ kind, schema }: ServedKind, object: AnyObject, old?: AnyObject): void {
   schema.applyDefaults(object);
   if (schema.validate(object).length === 0) kind.strategy.applyDefaults?.(object, old);
@@ -79,7 +85,7 @@ export function fillDefaults({ kind, schema }: ServedKind, object: AnyObject, ol
  */
 export function validateObject(served: ServedKind, object: AnyObject, old?: AnyObject): void {
   const { kind, schema } = served;
-  // Manifests of many kinds have it on all of them.
+  // Ignore the namespace of a cluster-scoped object. Manifests often set it on every object.
   if (!kind.namespaced) delete object.metadata.namespace;
   schema.applyDefaults(object);
   const broken = schema.validate(object);
@@ -89,13 +95,18 @@ export function validateObject(served: ServedKind, object: AnyObject, old?: AnyO
   if (causes.length > 0) throw invalid(kind, object, causes);
 }
 
-/** Of an object that is valid, new or with a changed spec; each is told once, however often the write is tried. */
+/**
+ * Returns the kind's warnings for a valid object that is new or has a changed spec. Each warning is sent
+ * once, even if the write is retried.
+ */
 export function warningsOf({ kind: { strategy } }: ServedKind, object: AnyObject, old?: AnyObject): string[] {
   const isChanged = old?.metadata.generation !== object.metadata.generation;
   return isChanged ? (strategy.warnings?.(object) ?? []) : [];
 }
 
-/** For writes through the status subresource: the schema, and the legal transitions of the kind. */
+/**
+ * Validates a write to the status subresource against the schema and the kind's allowed status transitions.
+ */
 export function validateStatus(served: ServedKind, object: AnyObject, old: AnyObject): void {
   const { kind, schema } = served;
   schema.applyDefaults(object);

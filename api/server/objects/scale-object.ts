@@ -1,10 +1,10 @@
-/** The scale of an object: how many replicas, of any kind that has them, as autoscaling/v1 Scale. */
+/** Builds the autoscaling/v1 Scale representation of an object that has replicas. */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 
 export const scaleKind = { group: 'autoscaling', version: 'v1', kind: 'Scale' } as const;
 
-/** Of a kind with a scale. */
+/** Returns the object's Scale. The kind must support the scale subresource. */
 export function scaleOf({ scale }: AnyKind, object: AnyObject): AnyObject {
   const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
   const { specReplicas, statusReplicas, selector } = scale!;

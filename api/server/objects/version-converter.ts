@@ -13,7 +13,7 @@ import type { KindTable } from './kind-table.ts';
 
 export interface VersionConverterParts {
   kinds: KindTable;
-  /** Gives the objects in `apiVersion`, in the same order. */
+  /** Calls the conversion webhook and returns the objects in `apiVersion`, in the same order. */
   callWebhook(
     objects: readonly AnyObject[],
     call: { conversion: ConversionWebhook; apiVersion: string; signal: AbortSignal },
@@ -28,7 +28,7 @@ export class VersionConverter {
     this.#parts = parts;
   }
 
-  /** Stored objects in the version of `kind`, in the same order. */
+  /** Converts stored objects to the version of `kind`, preserving their order. */
   async readAll(
     kind: AnyKind,
     stored: readonly CachedObject[],
@@ -47,13 +47,16 @@ export class VersionConverter {
     return object!;
   }
 
-  /** The object as it is to be stored. */
+  /** Converts an object to its kind's storage version. */
   async toStorage(kind: AnyKind, object: AnyObject): Promise<AnyObject> {
     const [stored] = await this.convert(kind, [object], { version: kind.storageVersion ?? kind.version });
     return stored!;
   }
 
-  /** Calls the webhook only for the objects that are in another version. A kind without one is left as it is. */
+  /**
+   * Converts objects to `version`, calling the webhook only for objects in a different version. Returns them
+   * unchanged if the kind has no webhook.
+   */
   async convert(
     { group, conversion }: AnyKind,
     objects: readonly AnyObject[],

@@ -1,20 +1,23 @@
 /**
- * JSON patch (RFC 6902) on a JSON value of one's own: `applyOperations` changes the value it is given.
+ * Implements JSON patch (RFC 6902). `applyOperations` modifies its argument in place.
  *
- * Invariant: the time taken is bounded by the limits below, whatever the operations are. Pointers reach own
- * members of plain objects and items of lists, nothing else.
+ * Invariant: the limits below bound the running time of any patch. Pointers can reach only the own properties
+ * of plain objects and the items of lists.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { maxDepth } from '../http/decode-body.ts';
 
-/** Kubernetes' limit. */
+/** The maximum number of operations in a patch, as in Kubernetes. */
 const maxOperations = 10_000;
-/** What `copy` may add up to; a member or an item counts as `memberBytes` at least. */
+/**
+ * The maximum total size that `copy` operations may add. Each value other than a string counts as
+ * `memberBytes`.
+ */
 const maxCopiedBytes = 1024 * 1024;
 const memberBytes = 16;
-/** Items that may have to move because others come or go before them. */
+/** The maximum total number of list items that a patch may shift by inserting or removing earlier items. */
 const maxShiftedItems = 20_000_000;
 
 export type Operation =
@@ -28,7 +31,9 @@ interface Transfer {
   from: string;
 }
 
-/** Why an operation cannot be carried out on this value. `index` is its place in the patch. */
+/**
+ * The error for a patch operation that cannot be applied. `index` is the operation's position in the patch.
+ */
 export class OperationFailure extends Error {
   readonly index: number;
   readonly operation: Operation;
@@ -53,7 +58,10 @@ export function applyOperations(root: object, operations: readonly Operation[]):
   }
 }
 
-/** Checks form alone. Throws ApiError BadRequest or RequestEntityTooLarge. */
+/**
+ * Checks that a JSON patch is well-formed, without applying it. Throws ApiError BadRequest or
+ * RequestEntityTooLarge.
+ */
 export function requireOperations(patch: unknown): Operation[] {
   if (!Array.isArray(patch)) throw new ApiError('BadRequest', 'a JSON patch must be a list of operations');
   if (patch.length > maxOperations) {
@@ -75,10 +83,10 @@ function operationProblem(operation: unknown): string | undefined {
   if (!isJsonObject(operation)) return 'is not an object';
   const { op, path, from } = operation;
   if (typeof op !== 'string' || !operationNames.includes(op))
-    return `must have op ${operationNames.join(', ')}`;
+    return `must have "op" set to one of ${operationNames.join(', ')}`;
   if (!isPointer(path) || path === '') return 'must have a path such as /spec/replicas';
   if ((op === 'move' || op === 'copy') && !isPointer(from))
-    return 'must have from, a path such as /spec/replicas';
+    return 'must have a "from" path such as /spec/replicas';
   if (op === 'move' && `${path}/`.startsWith(`${String(from)}/`) && path !== from)
     return 'moves a value into itself';
   if (['add', 'replace', 'test'].includes(op) && operation['value'] === undefined) return 'must have a value';
@@ -93,7 +101,7 @@ function isPointer(path: unknown): path is string {
   return !path.split('/').some((segment) => forbiddenSegments.includes(segment));
 }
 
-/** The member names of a JSON pointer (RFC 6901). */
+/** Splits a JSON pointer (RFC 6901) into unescaped segments. */
 export function pointerSegments(pointer: string): string[] {
   return pointer
     .split('/')
@@ -101,7 +109,7 @@ export function pointerSegments(pointer: string): string[] {
     .map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** The operation does not fit the value. */
+/** Thrown when a patch operation cannot be applied to the document. */
 class Misfit extends Error {}
 
 type Container = JsonObject | unknown[];
@@ -125,14 +133,14 @@ class Patching {
   }
 
   #transfer({ op, path, from }: Transfer): void {
-    const taken = this.#valueAt(from, 'there is nothing to take at from');
+    const taken = this.#valueAt(from, 'the "from" path does not exist');
     if (op === 'move') this.#remove(from);
     this.#add(path, op === 'move' ? taken : this.#copyOf(taken));
   }
 
   #test(path: string, expected: unknown): void {
     if (!isEqual(this.#valueAt(path, noPath), expected))
-      throw new Misfit('the value is not the one that was tested for');
+      throw new Misfit('the current value does not match the test value');
   }
 
   #add(path: string, value: unknown): void {
@@ -158,7 +166,10 @@ class Patching {
     owner.splice(Number(name), 1);
   }
 
-  /** The library of Kubernetes takes it for `add` where an object has no such member, and patches rely on that. */
+  /**
+   * Replaces a value. Like the library that Kubernetes uses, it adds a missing object field instead of
+   * failing; existing patches rely on that.
+   */
   #replace(path: string, value: unknown): void {
     const { owner, name } = this.#placeOf(path);
     if (Array.isArray(owner) && !has(owner, name)) throw new Misfit(noPath);
@@ -187,20 +198,23 @@ class Patching {
   #shift(items: number): void {
     this.#shiftedItems += items;
     if (this.#shiftedItems > maxShiftedItems)
-      throw new ApiError('RequestEntityTooLarge', 'the JSON patch moves too many items of lists');
+      throw new ApiError(
+        'RequestEntityTooLarge',
+        'the JSON patch shifts too many list items; split it into smaller patches',
+      );
   }
 
   #copyOf(value: unknown, depth = 0): unknown {
     if (depth > maxDepth)
       throw new ApiError(
         'BadRequest',
-        `the JSON patch makes an object nested deeper than ${maxDepth} levels`,
+        `the JSON patch creates an object nested deeper than ${maxDepth} levels`,
       );
     this.#copiedBytes += typeof value === 'string' ? value.length : memberBytes;
     if (this.#copiedBytes > maxCopiedBytes)
       throw new ApiError(
         'RequestEntityTooLarge',
-        `the copies of a JSON patch add up to over ${maxCopiedBytes} bytes`,
+        `the copy operations of the JSON patch exceed ${maxCopiedBytes} bytes in total`,
       );
     if (!isContainer(value)) return value;
     if (Array.isArray(value)) return value.map((item) => this.#copyOf(item, depth + 1));
@@ -210,12 +224,15 @@ class Patching {
   }
 }
 
-/** The patch may be applied again: later operations must not change its values. */
+/**
+ * Deep-copies a value from the patch. The patch may be applied again on a retry, so later operations must not
+ * modify it.
+ */
 function ownCopy(value: unknown): unknown {
   return isContainer(value) ? JSON.parse(JSON.stringify(value)) : value;
 }
 
-const noPath = 'there is no such path';
+const noPath = 'the path does not exist';
 
 function isContainer(value: unknown): value is Container {
   return typeof value === 'object' && value !== null;
@@ -225,9 +242,9 @@ function has(owner: Container, name: string): boolean {
   return Array.isArray(owner) ? indexOf(name) < owner.length : Object.hasOwn(owner, name);
 }
 
-/** Throws Misfit for what is no index; digits without leading zeros are. */
+/** Parses a list index. Throws unless it consists of digits without leading zeros. */
 function indexOf(name: string): number {
-  if (!/^(0|[1-9]\d{0,8})$/.test(name)) throw new Misfit('the path does not name an item of the list');
+  if (!/^(0|[1-9]\d{0,8})$/.test(name)) throw new Misfit('the path does not contain a valid list index');
   return Number(name);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Patches: merge (RFC 7386), JSON patch (RFC 6902), and, for all but custom kinds, Kubernetes' strategic
- * merge. The result is an object like any other: it is decoded, defaulted and validated afterwards.
+ * Applies merge patches (RFC 7386), JSON patches (RFC 6902) and, except for custom kinds, strategic merge
+ * patches. The result is then decoded, defaulted and validated like any other object.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -45,7 +45,7 @@ function unsupported(mediaType: string, kind: AnyKind): ApiError {
   if (takesStrategicPatch(kind)) supported.push(patchTypes.strategic);
   return new ApiError(
     'UnsupportedMediaType',
-    `the body of the patch was in an unknown format (${mediaType.slice(0, 200) || 'no Content-Type'}): ${apiVersionOf(kind)} ${kind.kind} takes ${supported.join(', ')}`,
+    `the body of the patch was in an unknown format (${mediaType.slice(0, 200) || 'no Content-Type'}): ${apiVersionOf(kind)} ${kind.kind} accepts ${supported.join(', ')}`,
   );
 }
 
@@ -54,7 +54,10 @@ function requireObject(patch: unknown): JsonObject {
   return patch;
 }
 
-/** RFC 7386: null deletes, objects merge, everything else replaces. Shares no structure it changes with `target`. */
+/**
+ * Applies a JSON merge patch (RFC 7386): null deletes a field, objects are merged, and other values replace.
+ * Does not modify `target`.
+ */
 export function mergePatch(target: unknown, patch: unknown): unknown {
   if (!isJsonObject(patch)) return patch;
   const result: JsonObject = isJsonObject(target) ? { ...target } : {};

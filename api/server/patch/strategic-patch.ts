@@ -1,7 +1,8 @@
 /**
- * Kubernetes' strategic merge patch: a merge patch that knows which lists are merged item by item, with the
- * directives `$patch`, `$retainKeys`, `$setElementOrder/<list>` and `$deleteFromPrimitiveList/<list>`.
- * Source: sig-api-machinery's strategic-merge-patch.md and apimachinery's strategicpatch. Pure: nothing given is changed.
+ * Implements Kubernetes' strategic merge patch, which merges certain lists item by item and supports the
+ * directives `$patch`, `$retainKeys`, `$setElementOrder/<list>` and `$deleteFromPrimitiveList/<list>`. Based
+ * on sig-api-machinery's strategic-merge-patch.md and apimachinery's strategicpatch. Does not modify its
+ * arguments.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -13,7 +14,7 @@ const retainKeys = '$retainKeys';
 const orderPrefix = '$setElementOrder/';
 const deletePrefix = '$deleteFromPrimitiveList/';
 
-/** Throws ApiError BadRequest for a patch that means nothing. */
+/** Returns the patched object. Throws ApiError BadRequest if the patch is malformed. */
 export function strategicPatch(object: JsonObject, patch: JsonObject, keys: MergeKeys): JsonObject {
   return new Merge(keys).object(object, patch, '');
 }
@@ -52,8 +53,8 @@ class Merge {
   }
 
   /**
-   * Items are merged by their key: the live ones stay where they are, new ones come to the end. Those that have the
-   * same key (port 53 of TCP and of UDP) are merged in their order.
+   * Merges list items by their merge key. Existing items keep their position and new items are appended.
+   * Items with the same key (such as port 53 for TCP and UDP) are matched in order.
    */
   #list(live: unknown[], patch: unknown[], { key, path }: { key: string; path: string }): unknown[] {
     const items = new Map<string, unknown>();
@@ -62,11 +63,11 @@ class Merge {
     if (withDirective(patch, 'replace').length === 0)
       for (const item of live) if (!gone.has(keyOf(item, key))) items.set(liveName(item), item);
     for (const item of patch) {
-      if (!isJsonObject(item)) throw badPatch(`${path} must have objects as items`);
+      if (!isJsonObject(item)) throw badPatch(`the items of ${path} must be objects`);
       const { [directive]: wanted, ...fields } = item;
       if (wanted === 'replace') continue;
       if (keyOf(item, key) === undefined)
-        throw badPatch(`an item of ${path} is without its merge key ${key}`);
+        throw badPatch(`an item of ${path} is missing its merge key ${key}`);
       if (wanted === 'delete') continue;
       if (wanted !== undefined) throw badPatch(`unknown directive ${directive}: ${show(wanted)} in ${path}`);
       const name = patchName(item);
@@ -79,14 +80,17 @@ class Merge {
     for (const [name, list, gone] of listsNamed(deletePrefix, patch)) {
       const live = result[list];
       if (this.#keys[joined(path, list)] !== '')
-        throw badPatch(`${name}: ${list} is no list of plain values that is merged`);
+        throw badPatch(`${name}: ${list} is not a mergeable list of primitive values`);
       if (!Array.isArray(live)) continue;
       const removed = new Set(gone);
       result[list] = live.filter((item) => !removed.has(item));
     }
   }
 
-  /** What the patch orders stands in its order; what it does not name keeps its place among the rest as well as it can. */
+  /**
+   * Applies the `$setElementOrder` directives. Items that a directive does not list keep their relative
+   * position where possible.
+   */
   #orderLists(
     result: JsonObject,
     target: JsonObject,
@@ -96,12 +100,13 @@ class Merge {
       const merged = result[list];
       const key = this.#keys[joined(path, list)];
       if (!Array.isArray(merged)) continue;
-      // kubectl orders every list it takes for one that is merged; one that is replaced has its order already.
+      // kubectl sends an order for every list that it believes is merged. A replaced list is already in the
+      // right order.
       if (key === undefined) continue;
       const idOf = (item: unknown): string | undefined =>
         key === '' ? JSON.stringify(item) : keyOf(item, key);
       const wanted = placesOf(order, idOf);
-      if (wanted.has(undefined)) throw badPatch(`an item of ${name} is without its merge key ${key}`);
+      if (wanted.has(undefined)) throw badPatch(`an item of ${name} is missing its merge key ${key}`);
       requireOrder(name, patch[list], { order: order.map(idOf), idOf });
       const before = placesOf(Array.isArray(target[list]) ? target[list] : [], idOf);
       const [named, others] = [
@@ -114,7 +119,10 @@ class Merge {
   }
 }
 
-/** Each item of `left` goes before the first item of `right` that came after it, if both were there. */
+/**
+ * Merges two ordered lists. An item of `left` is placed before an item of `right` if both were in the
+ * original list in that order.
+ */
 function interleaved(
   left: unknown[],
   right: unknown[],
@@ -135,7 +143,10 @@ function placesOf(items: readonly unknown[], idOf: (item: unknown) => string | u
   return new Map(items.map((item, place) => [idOf(item), place]));
 }
 
-/** The items of a patch must be among those it orders, and in that order. */
+/**
+ * Throws BadRequest unless the patch's list items all appear in the `$setElementOrder` list, in the same
+ * order.
+ */
 function requireOrder(
   name: string,
   items: unknown,
@@ -150,7 +161,10 @@ function requireOrder(
   }
 }
 
-/** Members of the live object that a `$retainKeys` list does not name go. */
+/**
+ * Returns a copy of `target` with only the fields listed in the patch's `$retainKeys`, or with all fields if
+ * there is no such directive.
+ */
 function retained(target: JsonObject, patch: JsonObject): JsonObject {
   const kept = patch[retainKeys];
   if (kept === undefined) return { ...target };
@@ -159,7 +173,7 @@ function retained(target: JsonObject, patch: JsonObject): JsonObject {
   const stray = Object.entries(patch).find(
     ([name, value]) => !name.startsWith('$') && value !== null && !names.has(name),
   );
-  if (stray) throw badPatch(`${retainKeys} does not name ${show(stray[0])}`);
+  if (stray) throw badPatch(`${retainKeys} does not include ${show(stray[0])}, which the patch sets`);
   return Object.fromEntries(Object.entries(target).filter(([name]) => names.has(name)));
 }
 
@@ -182,7 +196,10 @@ function withDirective(items: readonly unknown[], wanted: string): unknown[] {
   return items.filter((item) => isJsonObject(item) && item[directive] === wanted);
 }
 
-/** Names each item of a list by its key, and by how many before it had the same. */
+/**
+ * Returns a function that gives each list item a unique ID: its merge key plus the number of earlier items
+ * with that key.
+ */
 function itemNamer(key: string): (item: unknown) => string {
   const seen = new Map<string | undefined, number>();
   return (item) => {
@@ -193,7 +210,7 @@ function itemNamer(key: string): (item: unknown) => string {
   };
 }
 
-/** Undefined for what has no such member. */
+/** Returns an item's merge key value as JSON, or undefined if the item has none. */
 function keyOf(item: unknown, key: string): string | undefined {
   const value = isJsonObject(item) && Object.hasOwn(item, key) ? item[key] : undefined;
   return value === undefined || value === null ? undefined : JSON.stringify(value);
@@ -208,5 +225,5 @@ function show(value: unknown): string {
 }
 
 function badPatch(problem: string): ApiError {
-  return new ApiError('BadRequest', `the strategic merge patch is not acceptable: ${problem}`);
+  return new ApiError('BadRequest', `invalid strategic merge patch: ${problem}`);
 }

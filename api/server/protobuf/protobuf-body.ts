@@ -1,10 +1,10 @@
 /**
- * Request bodies in Kubernetes' protobuf: kubectl 1.32 and later, and controllers written in Go, send them for the
- * kinds compiled into them and do not fall back to JSON. They become JSON here, at the edge; nothing behind it knows
- * protobuf.
+ * Decodes request bodies in Kubernetes' protobuf encoding. kubectl 1.32 and later, and Go controllers, use it
+ * for built-in kinds and do not fall back to JSON. Bodies are converted to JSON here, so the rest of the
+ * server never sees protobuf.
  *
- * A body is `k8s\0` and a runtime.Unknown around the object. What is in the messages says protobuf-messages.ts.
- * A field it does not have is refused: an object is read as it was sent, or not at all.
+ * A body is `k8s\0` followed by a runtime.Unknown that wraps the object. protobuf-messages.ts defines the
+ * message fields. Unknown fields are rejected, so that no data is silently dropped.
  */
 
 import type { JsonObject } from '../../../lib/json.ts';
@@ -17,7 +17,7 @@ import { protobufMessages } from './protobuf-messages.ts';
 
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf';
 
-/** The kinds that are read, with the groups they may be said to be of. */
+/** The kinds that can be decoded from protobuf, by apiVersion. */
 const rootKinds: Readonly<Record<string, readonly string[]>> = {
   v1: [
     'Binding',
@@ -75,10 +75,13 @@ const rootKinds: Readonly<Record<string, readonly string[]>> = {
     'LocalSubjectAccessReview',
   ],
 };
-/** Every group has it: a client says that of the object it deletes. */
+/**
+ * DeleteOptions is accepted in any apiVersion, because clients use the apiVersion of the object being
+ * deleted.
+ */
 const deleteOptions = 'DeleteOptions';
 
-/** Where the name of a kind is that of another one's message. */
+/** The protobuf message names of kinds whose message is not named after the kind. */
 const messageNames: Readonly<Record<string, string>> = {
   'events.k8s.io/v1 Event': 'NewerEvent',
   'autoscaling/v1 HorizontalPodAutoscaler': 'OlderAutoscaler',
@@ -88,13 +91,12 @@ const messageNames: Readonly<Record<string, string>> = {
 export const schema = readMessages(protobufMessages + kindMessages);
 const magic = Buffer.from('k8s\0');
 
-/** The body as the JSON object it stands for. Throws ApiError BadRequest or UnsupportedMediaType. */
+/**
+ * Decodes a protobuf body to the equivalent JSON object. Throws ApiError BadRequest or UnsupportedMediaType.
+ */
 export function decodeProtobuf(body: Buffer): JsonObject {
   if (!body.subarray(0, magic.length).equals(magic))
-    throw new ApiError(
-      'BadRequest',
-      'the body of the request does not begin as a Kubernetes protobuf body does',
-    );
+    throw new ApiError('BadRequest', 'the request body does not start with the Kubernetes protobuf prefix');
   const envelope = readMessage(body.subarray(magic.length));
   const typeMeta = readMessage(bytesAt(envelope, 1));
   const apiVersion = textOf(bytesAt(typeMeta, 1));
@@ -120,7 +122,7 @@ function objectFrom(message: string, bytes: Buffer): JsonObject {
   for (const { number, value } of readMessage(bytes)) {
     const rule = schema.get(message)?.get(number);
     if (rule) addField(object, rule, value);
-    // Go writes an empty message for a struct that says nothing.
+    // Ignore unknown fields that are empty, because Go encodes an unset struct as an empty message.
     else if (value.toString() !== '') throw unknownField(message, number);
   }
   return object;
@@ -185,7 +187,7 @@ function mapEntry(type: string, value: bigint | Buffer): [string, unknown] {
 }
 
 function addEntry(object: JsonObject, name: string, [key, value]: [string, unknown]): void {
-  if (key === '__proto__') throw new ApiError('BadRequest', `a field ${name}.__proto__ is not allowed`);
+  if (key === '__proto__') throw new ApiError('BadRequest', `the field ${name}.__proto__ is not allowed`);
   const map = (object[name] ?? {}) as JsonObject;
   map[key] = value;
   object[name] = map;
@@ -193,14 +195,14 @@ function addEntry(object: JsonObject, name: string, [key, value]: [string, unkno
 
 function requireBytes(value: bigint | Buffer): Buffer {
   if (Buffer.isBuffer(value)) return value;
-  throw new ApiError('BadRequest', 'the body of the request does not fit its kind');
+  throw new ApiError('BadRequest', 'the protobuf request body does not match the schema of its kind');
 }
 
 function textOf(bytes: Buffer): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
-    throw new ApiError('BadRequest', 'the body of the request has text that is not UTF-8');
+    throw new ApiError('BadRequest', 'the protobuf request body contains a string that is not UTF-8');
   }
 }
 
@@ -208,11 +210,14 @@ function jsonOf(bytes: Buffer): unknown {
   try {
     return JSON.parse(textOf(bytes));
   } catch {
-    throw new ApiError('BadRequest', 'the body of the request has a part that should be JSON, and is not');
+    throw new ApiError('BadRequest', 'the protobuf request body contains invalid JSON in an embedded field');
   }
 }
 
-/** IntOrString {1 type (0 the number, 1 the text), 2 number, 3 text}; undefined when unset. */
+/**
+ * Decodes an IntOrString (field 1: type, 0 for an integer or 1 for a string; 2: the integer; 3: the string).
+ * Returns undefined if it is unset.
+ */
 function intOrTextOf(bytes: Buffer): number | string | undefined {
   const fields = readMessage(bytes);
   const numberAt = (wanted: number): number =>
@@ -221,11 +226,14 @@ function intOrTextOf(bytes: Buffer): number | string | undefined {
   return (numberAt(1) === 1 ? text : numberAt(2)) || undefined;
 }
 
-/** Of the year 1, which is Go's for no time, and of 9999: seconds since 1970. */
+/** The valid range of timestamps in seconds since the epoch: from year 1 (Go's zero time) to year 9999. */
 const firstSecond = -62_135_596_800n;
 const lastSecond = 253_402_300_799n;
 
-/** Timestamp {1 seconds, 2 nanos} in milliseconds since 1970; undefined when unset. */
+/**
+ * Decodes a Timestamp (field 1: seconds; 2: nanoseconds) to milliseconds since the epoch. Returns undefined
+ * if it is unset.
+ */
 function epochMsOf(bytes: Buffer): number | undefined {
   const fields = readMessage(bytes);
   const written = fields.find(({ number }) => number === 1)?.value;

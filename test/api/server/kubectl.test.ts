@@ -171,6 +171,6 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
         '-p',
         '[{"op":"test","path":"/spec/replicas","value":9}]',
       ),
-    ).toContain('the value is not the one that was tested for');
+    ).toContain('the current value does not match the test value');
   });
 });

@@ -102,7 +102,7 @@ export const requestRows: readonly Row[] = [
   get('dots at the end of the path', `${jobs}/..`, /path segment/),
   get('doubly escaped dots', `${jobs}/%252e%252e`, /path segment/),
   get('an escaped NUL in the path', `${jobs}/a%00b`, /path segment/),
-  get('a name with an accent', `${jobs}/caf%C3%A9`, /name "café" is not allowed: want lower case letters/),
+  get('a name with an accent', `${jobs}/caf%C3%A9`, /name "café" is not allowed: use only lowercase letters/),
   get('a broken escape in the path', `${jobs}/%zz`, /path segment/),
   get('a backslash in the path', `${jobs}/..%5c..%5csecrets`, /path segment/),
   get('a parameter in the path', `${jobs}/kept;a=b`, /path segment/),
