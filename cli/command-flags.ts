@@ -42,7 +42,7 @@ export const validate: CommandFlag = {
   description: 'how to handle unknown fields: strict (reject), warn or ignore',
 };
 export const output: CommandFlag = {
-  flags: '-o, --output <form>',
+  flags: '-o, --output <format>',
   description: 'output format: yaml, json, name, jsonpath=… or custom-columns=…',
 };
 export const ignoreNotFound: CommandFlag = {

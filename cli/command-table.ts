@@ -40,7 +40,7 @@ const readRows: readonly CommandRow[] = [
     summary: 'display one or many objects',
     flags: [
       {
-        flags: '-o, --output <form>',
+        flags: '-o, --output <format>',
         description:
           'output format: wide, yaml, json, name, jsonpath=TEMPLATE or custom-columns=HEADER:PATH,…',
       },
@@ -63,7 +63,7 @@ const readRows: readonly CommandRow[] = [
         default: '500',
       },
       {
-        flags: '--at <moment>',
+        flags: '--at <time>',
         description: 'show the state at a past time (5m, yesterday, "monday 18:04") or revision',
       },
       { flags: '--show-managed-fields', description: 'include managedFields in yaml and json output' },
@@ -102,11 +102,11 @@ const readRows: readonly CommandRow[] = [
     summary: 'show the changes, rescheduling, failures and terminations in a time range',
     flags: [
       {
-        flags: '--from <moment>',
+        flags: '--from <time>',
         description: 'start of the time range, such as 30m, 02:00 or "yesterday 18:00"',
         default: '1h',
       },
-      { flags: '--to <moment>', description: 'end of the time range (default: now)' },
+      { flags: '--to <time>', description: 'end of the time range (default: now)' },
       { flags: '--warnings', description: 'show only warnings' },
       {
         flags: '--limit <count>',
@@ -125,11 +125,11 @@ const readRows: readonly CommandRow[] = [
     flags: [
       { flags: '--by <what>', description: 'group by queue, job, namespace or day', default: 'job' },
       {
-        flags: '--from <moment>',
+        flags: '--from <time>',
         description: 'start of the time range, such as 7d, monday or 2026-12-01',
         default: '1d',
       },
-      { flags: '--to <moment>', description: 'end of the time range (default: now)' },
+      { flags: '--to <time>', description: 'end of the time range (default: now)' },
       { flags: '--month', description: 'start from the first day of this month' },
       { flags: '-o, --output <format>', description: 'output format: csv' },
       allNamespaces,
@@ -145,10 +145,10 @@ const readRows: readonly CommandRow[] = [
       filename,
       recursive,
       {
-        flags: '--from <moment>',
+        flags: '--from <time>',
         description: 'past time (5m, yesterday, monday) or revision to compare from',
       },
-      { flags: '--to <moment>', description: 'time or revision to compare to (default: now)' },
+      { flags: '--to <time>', description: 'time or revision to compare to (default: now)' },
       allNamespaces,
     ],
     examples: '  gantry diff -f web.yaml\n  gantry diff --from monday\n  gantry diff jobs,services --from 5m',
@@ -240,7 +240,7 @@ const writeRows: readonly CommandRow[] = [
       },
       ignoreNotFound,
       dryRun,
-      { flags: '-o, --output <form>', description: 'output format: name' },
+      { flags: '-o, --output <format>', description: 'output format: name' },
     ],
     examples: '  gantry delete job web\n  gantry delete -f web.yaml\n  gantry delete jobs -l app=web',
     load: async () => (await import('./commands/delete.ts')).deleteObjects,
@@ -305,7 +305,7 @@ const serverRows: readonly CommandRow[] = [
     name: 'api-resources',
     summary: 'list the resource types of the server',
     flags: [
-      { flags: '-o, --output <form>', description: 'output format: wide or name' },
+      { flags: '-o, --output <format>', description: 'output format: wide or name' },
       { flags: '--api-group <group>', description: 'list only resource types in this API group' },
       {
         flags: '--namespaced [bool]',
@@ -395,7 +395,7 @@ const programRows: readonly CommandRow[] = [
     summary: 'print the versions of the client and the server',
     flags: [
       { flags: '--client', description: 'print only the client version' },
-      { flags: '-o, --output <form>', description: 'output format: json or yaml' },
+      { flags: '-o, --output <format>', description: 'output format: json or yaml' },
     ],
     load: async () => (await import('./commands/version.ts')).version,
   },

@@ -1,4 +1,6 @@
-/** The command line: from the table of commands to commander's program, and from words to a call. */
+/**
+ * Builds the commander program from the command table, parses the arguments and runs the selected command.
+ */
 import { Command, CommanderError, Option } from 'commander';
 import { UsageError } from '../lib/usage-error.ts';
 import type { CommandRow } from './command.ts';
@@ -15,28 +17,28 @@ export const globalFlags: readonly CommandFlag[] = [
   { flags: '--context <name>', description: 'kubeconfig context to use' },
   {
     flags: '--name <cluster>',
-    description: "cluster to use, by the name that 'gantry up' or 'gantry server' gave it",
+    description: "cluster to use, by the name given to 'gantry up' or 'gantry server'",
   },
-  { flags: '-n, --namespace <name>', description: 'namespace to work in' },
+  { flags: '-n, --namespace <name>', description: 'namespace to use for this command' },
 ];
 
 const groups: Record<string, string> = {
   image: 'manage the images on the nodes',
-  rollout: 'follow the update of jobs, or have their tasks made anew',
-  set: 'change the containers of jobs',
+  rollout: 'manage the rollout of jobs and workloads',
+  set: 'update the images, environment or resources of containers',
   top: 'show the CPU and memory that nodes and tasks use',
-  certificate: 'revoke client certificates, rotate the cluster CA, and show the CA of Ingresses',
-  token: 'make the tokens that machines join the cluster with',
-  config: 'show and choose kubeconfig contexts',
-  store: 'move the data of a cluster to another store',
-  key: 'manage the keys that Secrets are encrypted with',
+  certificate: 'revoke client certificates, rotate the cluster CA, and print the ingress CA',
+  token: 'manage the tokens that machines use to join the cluster',
+  config: 'list and switch kubeconfig contexts',
+  store: "move a cluster's data to another store",
+  key: 'manage the encryption keys for Secrets',
 };
 
 const firstSteps = `
 Start a local cluster with a first job:  gantry up -f manifests/quickstart.yaml
 More about a command:                    gantry COMMAND --help`;
 
-/** Runs `gantry <words>`; resolves with the exit code, and never throws. */
+/** Runs `gantry <words>` and returns the exit code. Never throws. */
 export async function runProgram(
   rows: readonly CommandRow[],
   words: readonly string[],
@@ -63,7 +65,7 @@ export async function runProgram(
     await program.parseAsync(plainFlags(words, rows), { from: 'user' });
     return code;
   } catch (error) {
-    // Commander has said what is wrong itself; help and version are no failures.
+    // Commander has already printed its error message. --help and --version also throw, but with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     const exitCode = reportFailure(error, world.io);
     if (error instanceof UsageError) world.io.err(`${helpHint(called)}\n`);
@@ -74,7 +76,7 @@ export async function runProgram(
 function buildProgram(rows: readonly CommandRow[], world: World, done: (code: number) => void): Command {
   const program = new Command('gantry')
     .description('A cluster manager: runs services and batch jobs on many machines.')
-    .version(clientVersion, '--version', 'print the version of this program')
+    .version(clientVersion, '--version', 'print the client version')
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false)
     .configureHelp({ subcommandTerm: (command) => command.name() })
@@ -106,7 +108,7 @@ function addCommand(program: Command, row: CommandRow, world: World, done: (code
   command.action(async () => {
     const options = command.optsWithGlobals<GlobalOptions>();
     const run = await row.load();
-    // The flags' shapes are the row's promise to its function.
+    // The cast is unchecked: each row must declare the flags that its command function expects.
     done(await run(commandContext(world, options), command.args, options as never));
   });
 }
@@ -126,7 +128,10 @@ function helpHint(command: string): string {
   return `See '${command} --help'.`;
 }
 
-/** A suggestion helps more than the help, and is enough. */
+/**
+ * Returns an error writer that appends a pointer to --help, unless the error already has a "Did you mean"
+ * suggestion.
+ */
 function withHelpHint(command: string): (text: string, write: (text: string) => void) => void {
   return (text, write) => write(text.includes('Did you mean') ? text : `${text}${helpHint(command)}\n`);
 }
@@ -140,8 +145,9 @@ function optionOf({ flags, description, default: value, choices, repeatable }: C
 }
 
 /**
- * kubectl's users write `--wait=false`, `--watch=true` and `-o=yaml`, which commander has no notion of:
- * a boolean flag with a value becomes the flag, `--no-…`, or nothing; the `=` of a short flag goes.
+ * Rewrites kubectl-style flags that commander does not support, such as `--wait=false`, `--watch=true` and
+ * `-o=yaml`. A boolean flag with a value becomes the plain flag, its `--no-…` form, or nothing. The `=` after
+ * a short flag is dropped.
  */
 function plainFlags(words: readonly string[], rows: readonly CommandRow[]): string[] {
   const flags = rows.flatMap((row) => row.flags ?? []).map((flag) => flag.flags);

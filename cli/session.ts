@@ -1,4 +1,4 @@
-/** The cluster that a command talks to, and the flags that choose it. */
+/** Types for a command's connection to a cluster, and for the global flags that select the cluster. */
 
 import type { IncomingMessage } from 'node:http';
 import type { Node } from '../api/kinds/resources.ts';
@@ -13,20 +13,20 @@ export type ClusterAddress = Pick<
   'server' | 'ca' | 'tlsServerName' | 'insecureSkipTlsVerify' | 'proxyUrl'
 >;
 
-/** A cluster to talk to, as the kubeconfig context says. */
+/** A connection to the cluster of the selected kubeconfig context. */
 export interface Session extends ClusterAccess {
   server: string;
-  /** How it is reached, whoever asks. */
+  /** The server's address and TLS settings, without any user credentials. */
   cluster: ClusterAddress;
   /** PEM of the certificate that the client authenticates with, if it has one. */
   clientCertificate?: string | undefined;
-  /** Of the kubeconfig; absent inside a task. */
+  /** The name of the kubeconfig context. Unset when running inside a task with in-cluster configuration. */
   contextName?: string;
-  /** Like `client`, but the server's warnings go to `onWarning` instead of standard error. */
+  /** Returns a client like `client` that passes server warnings to `onWarning` instead of standard error. */
   withWarningHandler(onWarning: (text: string) => void): Client;
-  /** Opens a stream to a running task; ends with `CommandContext.signal`. */
+  /** Opens a stream to a running task. The stream closes when `CommandContext.signal` aborts. */
   openStream(path: string): Promise<ChannelSocket>;
-  /** Asks a node's agent itself, as an administrator. */
+  /** Sends a request directly to a node's agent, as an administrator. */
   requestNode(node: Node, request: NodeRequest): Promise<IncomingMessage>;
 }
 
@@ -34,7 +34,7 @@ export interface Session extends ClusterAccess {
 export interface GlobalOptions {
   kubeconfig?: string;
   context?: string;
-  /** Of a local cluster. */
+  /** The name of a local cluster to use. */
   name?: string;
   namespace?: string;
 }

@@ -1,7 +1,10 @@
-/** Ends a long command on Ctrl-C with a hint on how to resume it. */
+/** Stops a long-running command on Ctrl-C and prints a hint on how to resume it. */
 import type { CommandContext } from './command.ts';
 
-/** The process ends with this command, so what is still under way ends there. */
+/**
+ * Resolves when `running` does, or on Ctrl-C. The work is not cancelled; it stops when the process exits
+ * after the command.
+ */
 export function untilInterrupted(
   running: Promise<number>,
   { signal, io }: CommandContext,

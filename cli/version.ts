@@ -1,4 +1,4 @@
-/** The version of this program, as package.json says, and which build of it. */
+/** The client version from package.json, with the build identifier. */
 import { gantryVersion, ofThisBuild } from '../api/kinds/version.ts';
 
 export const clientVersion = ofThisBuild(`v${gantryVersion}`);

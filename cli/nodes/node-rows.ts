@@ -63,7 +63,7 @@ export const nodeRows: readonly CommandRow[] = [
       ...moveFlags,
       { flags: '--dry-run', description: 'only show the moves, as gantry plan rebalance does' },
       { flags: '--timeout <duration>', description: 'abandon a move after this time (default 15m)' },
-      { flags: '-o, --output <form>', description: 'output format: json (requires --dry-run)' },
+      { flags: '-o, --output <format>', description: 'output format: json (requires --dry-run)' },
       profile,
     ],
     examples: '  gantry rebalance --dry-run\n  gantry rebalance --moves 20 --for pack',

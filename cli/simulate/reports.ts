@@ -1,4 +1,4 @@
-/** The text of `gantry sim` in each of its modes. */
+/** Formats the text output of each `gantry sim` mode. */
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { LiveSummary } from '../../operations/simulate/live-meter.ts';
 import type { LoadStudy, PolicyRow } from '../../operations/simulate/policies.ts';
@@ -10,21 +10,21 @@ export function summaryText(summary: SimSummary): string {
   const { utilisation, fragmentation, waitingSeconds, compaction } = summary;
   const used = Object.entries(utilisation).map(([resource, { mean, peak }]) => [
     `used ${resource}`,
-    `${percent(mean)} in the mean, ${percent(peak)} at most`,
+    `${percent(mean)} mean, ${percent(peak)} peak`,
   ]);
   const { p50, p99, max } = waitingSeconds;
   const rows = [
     ['nodes', `${nodes}`],
-    ['tasks', `${tasks}: ${placed} placed, ${neverPlaced} never`],
+    ['tasks', `${tasks}: ${placed} placed, ${neverPlaced} never placed`],
     ['preemptions', `${preemptions.count}, ${preemptions.lostCpuHours.toFixed(1)} cpu hours of work lost`],
     ...used,
     [
       'fragmentation',
-      `${percent(fragmentation.mean)} of free cpu in the mean, ${percent(fragmentation.last)} at the end`,
+      `${percent(fragmentation.mean)} of free cpu on average, ${percent(fragmentation.last)} at the end`,
     ],
     ['waiting', `p50 ${p50} s, p99 ${p99} s, longest ${max} s`],
     ...(compaction
-      ? [['compaction', `${compaction.needed} of ${nodes} nodes would do for the tasks at the peak`]]
+      ? [['compaction', `${compaction.needed} of ${nodes} nodes would fit the tasks at peak load`]]
       : []),
     ['decision hash', summary.decisionHash],
   ];
@@ -38,7 +38,7 @@ function percent(share: number): string {
 const shownDifferences = 20;
 
 export function replayText({ placed, differences, decisionHash }: Replay): string {
-  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as recorded' : `${differences.length} elsewhere than recorded`} (decision hash ${decisionHash})\n`;
+  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as recorded' : `${differences.length} differently than recorded`} (decision hash ${decisionHash})\n`;
   if (differences.length === 0) return summary;
   const rows = differences
     .slice(0, shownDifferences)
@@ -56,10 +56,10 @@ export function liveSummaryText({
 }: LiveSummary): string {
   const { p50, p95, max } = waitingSeconds;
   return formatTable([
-    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never, ${endedEarly} ended before their time`],
-    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, by the clock of the cluster`],
-    ['nodes', `${nodes.most} at most; ${nodes.came} came, ${nodes.went} went`],
-    ['machine hours', `${machineHours.toFixed(1)}, in the time of the trace`],
+    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never placed, ${endedEarly} terminated early`],
+    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, in real time`],
+    ['nodes', `${nodes.most} at peak; ${nodes.came} added, ${nodes.went} removed`],
+    ['machine hours', `${machineHours.toFixed(1)}, in trace time`],
   ]);
 }
 
@@ -69,7 +69,7 @@ const studyColumns = [
   'ABOVE',
   'P50',
   'P95',
-  'FETCHED',
+  'PROVISIONED',
   'MOVED',
   'ENDED',
   'CPU HOURS LOST',
@@ -87,9 +87,9 @@ export function studyText({
   const foreseen =
     known === undefined
       ? []
-      : [['who knows all ends, and moves nothing', known.toFixed(1), percent(known / least - 1), ...rest]];
-  const bound = ['no less is possible', least.toFixed(1), '', ...rest];
-  const others = leftOut === 0 ? '' : `, without ${leftOut} that fit on none of the machines`;
+      : [['known end times, no moves', known.toFixed(1), percent(known / least - 1), ...rest]];
+  const bound = ['lower bound', least.toFixed(1), '', ...rest];
+  const others = leftOut === 0 ? '' : `, excluding ${leftOut} that fit on no machine`;
   return `${load}: ${tasks} tasks${others}\n${formatTable([studyColumns, ...rows.map(cellsOf), ...foreseen, bound])}`;
 }
 

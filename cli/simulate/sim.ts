@@ -36,10 +36,11 @@ const defaultTrials = 11;
 const maxTrials = 1000;
 
 export const sim: CommandFunction<SimCommandOptions> = async (context, args, options) => {
-  if (args.length > 0) throw new UsageError('files are given with --nodes and --trace');
+  if (args.length > 0) throw new UsageError('sim takes no arguments; specify files with --nodes and --trace');
   const { output = 'text', profile, recording } = options;
   const form = forms.find((known) => known === output);
-  if (!form) throw new UsageError(`unknown output ${JSON.stringify(output)}: want ${forms.join(', ')}`);
+  if (!form)
+    throw new UsageError(`unknown output format ${JSON.stringify(output)}: expected ${forms.join(', ')}`);
   refuseMisplaced(options);
   if (options.live) return simLive(context, liveOptions(options, form));
   if (options.policies) return simPolicies(policyOptions(options, form), context.io);
@@ -83,7 +84,7 @@ async function simLive(
     clock,
     signal,
     onStart: ({ tasks, seconds, namespace }) =>
-      io.err(`${tasks} tasks come within ${Math.ceil(seconds)} s, in namespace ${namespace}\n`),
+      io.err(`submitting ${tasks} tasks over ${Math.ceil(seconds)} s in namespace ${namespace}\n`),
     onSummary: (summary) => io.out(json ? jsonText(summary) : liveSummaryText(summary)),
   });
   return 0;
@@ -114,28 +115,30 @@ function refuseMisplaced({
   profile,
   ends,
 }: SimCommandOptions): void {
-  if (speed !== undefined && !live) throw new UsageError('--speed is for --live');
-  if (load !== undefined && !(policies || live)) throw new UsageError('--load is for --policies and --live');
-  if (load !== undefined && trace !== undefined) throw new UsageError('say either --trace or --load');
+  if (speed !== undefined && !live) throw new UsageError('--speed requires --live');
+  if (load !== undefined && !(policies || live)) throw new UsageError('--load requires --policies or --live');
+  if (load !== undefined && trace !== undefined)
+    throw new UsageError('--trace and --load are mutually exclusive');
   if (failures && !((policies || live) && (trace ?? load) !== undefined))
-    throw new UsageError('--failures is for --policies and --live, with a --trace or a --load');
+    throw new UsageError('--failures requires --policies or --live, and --trace or --load');
   if (live && (policies || recording || compaction || profile || ends === false))
     throw new UsageError(
-      '--live takes a load, --nodes, --speed and --failures: the rest is for the cluster to say',
+      '--live cannot be combined with --policies, --recording, --compaction, --profile or --no-ends',
     );
 }
 
 function liveOptions(options: SimCommandOptions, form: string) {
   if ((options.trace ?? options.load) === undefined)
-    throw new UsageError('--live: say which --trace or --load');
-  if (form !== 'text' && form !== 'json') throw new UsageError('--live: the output is text or json');
+    throw new UsageError('--live requires --trace or --load');
+  if (form !== 'text' && form !== 'json') throw new UsageError('--live supports only text or json output');
   const speed = wholeNumber('--speed', options.speed, { otherwise: 1, most: 1_000_000 });
   return { ...replayOptions(options, form), speed };
 }
 
 function policyOptions(options: SimCommandOptions, form: string) {
   const { profile } = options;
-  if (form !== 'text' && form !== 'json') throw new UsageError('--policies: the output is text or json');
+  if (form !== 'text' && form !== 'json')
+    throw new UsageError('--policies supports only text or json output');
   return { ...replayOptions(options, form), ...(profile === undefined ? {} : { profile }) };
 }
 
@@ -164,7 +167,7 @@ function wholeNumber(
 ): number {
   const number = text === undefined ? otherwise : Number(text);
   if (!Number.isInteger(number) || number < 1 || number > most)
-    throw new UsageError(`${flag}: want a whole number from 1 to ${most}`);
+    throw new UsageError(`${flag}: expected an integer from 1 to ${most}`);
   return number;
 }
 

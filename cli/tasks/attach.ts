@@ -1,4 +1,7 @@
-/** `gantry attach`: what a running container writes from now on, and what is typed to it. Leaving it leaves it running. */
+/**
+ * `gantry attach`: connects to the output and, optionally, the input of a running container. The container
+ * keeps running after detaching.
+ */
 import { Task } from '../../api/kinds/resources.ts';
 import { attachQuery } from '../../api/meta/streams/stream-requests.ts';
 import { objectPath } from '../../client/resource-path.ts';
@@ -17,7 +20,7 @@ export interface AttachOptions {
   tty?: boolean;
 }
 
-/** What can be had of the container: it was decided when it was made. */
+/** The streams that a container supports. They are fixed by its spec when it is created. */
 interface Ways {
   container: string;
   stdin: boolean;
@@ -30,13 +33,15 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   const task = await taskNamed(word, session);
   const own = await waysInto(session, task, options.container);
   if (options.stdin && !own.stdin)
-    io.err(`container ${own.container} reads no input (its spec has no stdin: true): it gets none\n`);
+    io.err(
+      `container ${own.container} does not accept input (its spec does not set stdin: true); ignoring --stdin\n`,
+    );
   if (options.tty && !own.tty)
-    io.err(`container ${own.container} has no terminal (its spec has no tty: true)\n`);
+    io.err(`container ${own.container} has no terminal (its spec does not set tty: true)\n`);
   const stdin = options.stdin === true && own.stdin;
   const tty = options.tty === true && own.tty && terminal.isInteractive;
   const stream = await openAttach(session, task, { ...own, stdin, tty });
-  if (tty) io.err('If you see no prompt, press Enter; Ctrl-P Ctrl-Q leaves the container as it is\n');
+  if (tty) io.err("If you don't see a prompt, press Enter. Press Ctrl-P Ctrl-Q to detach.\n");
   const restore = tty ? handOver(terminal, stream) : () => {};
   let detached = false;
   const detach = (): void => {
@@ -46,7 +51,7 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   try {
     if (stdin)
       sendInput(stream, tty ? detachable(terminal.input, detach) : terminal.input).catch((error: unknown) => {
-        io.err(`error: standard input cannot be read: ${failureText(error)}\n`);
+        io.err(`error: cannot read standard input: ${failureText(error)}\n`);
         stream.close();
       });
     return await readOutput(stream, terminal.write);

@@ -1,4 +1,7 @@
-/** `gantry cp`: files and directories to a task and back, as a tar archive through a command in its container. */
+/**
+ * `gantry cp`: copies files and directories to or from a task by streaming an archive through `tar` in its
+ * container.
+ */
 
 import { lstat } from 'node:fs/promises';
 import { basename, join, posix, resolve } from 'node:path';
@@ -32,7 +35,7 @@ export const copy: CommandFunction<CopyOptions> = async (context, args, { contai
   const places = args.map(parsePlace);
   const [from, to] = places;
   if (!from || !to || places.length > 2 || (from.task === undefined) === (to.task === undefined))
-    throw new UsageError('say from where to where: one of the two is TASK:PATH');
+    throw new UsageError('specify a source and a destination; exactly one of them must be TASK:PATH');
   const { task: word = '', path: remote } = from.task === undefined ? to : from;
   const session = await context.session();
   const target = { task: await taskNamed(word, session), container };
@@ -41,11 +44,15 @@ export const copy: CommandFunction<CopyOptions> = async (context, args, { contai
   return from.task === undefined ? upload(call) : download(call);
 };
 
-/** `web-0-0:/etc/hosts`; a local path with a colon is written with a slash before it. Throws UsageError. */
+/**
+ * Parses a `cp` argument: a local path, or TASK:PATH such as `web-0-0:/etc/hosts`. A local path that contains
+ * a colon needs a prefix such as `./`. Throws UsageError if PATH is empty or invalid.
+ */
 function parsePlace(text: string): { task?: string; path: string } {
   const [, task, path] = /^((?:[a-z]+\/)?[a-z0-9][a-z0-9.-]*):(.*)$/s.exec(text) ?? [];
   if (task === undefined) return { path: text };
-  if (!path || path.includes('\0')) throw new UsageError(`no path in ${JSON.stringify(text)}`);
+  if (!path || path.includes('\0'))
+    throw new UsageError(`missing path in ${JSON.stringify(text)}; expected TASK:PATH`);
   return { task, path };
 }
 
@@ -112,7 +119,7 @@ async function download({ context, session, target, local, remote }: Copy): Prom
     if (archive.exitCode === undefined)
       throw new ApiError(
         'ServiceUnavailable',
-        `the connection to the task was lost: ${count} files and directories were copied, not all`,
+        `the connection to the task was lost after ${count} files and directories were copied; the copy is incomplete`,
       );
     return archive.exitCode === 0 && count > 0 ? exitCodes.ok : exitCodes.failed;
   } finally {
@@ -120,7 +127,7 @@ async function download({ context, session, target, local, remote }: Copy): Prom
   }
 }
 
-/** What tar writes in the container, and then its exit code. */
+/** Reads the archive that `tar` writes in the container, and records the exit code of `tar`. */
 class Archive {
   exitCode: number | undefined;
   readonly #context: CommandContext;
@@ -150,6 +157,6 @@ async function run({ terminal }: CommandContext, stream: ChannelSocket): Promise
 
 async function statOf(path: string): Promise<void> {
   await lstat(path).catch((error: unknown) => {
-    throw new ApiError('NotFound', `${path} cannot be read`, {}, error);
+    throw new ApiError('NotFound', `cannot read ${path}`, {}, error);
   });
 }

@@ -1,11 +1,14 @@
-/** Ctrl-P Ctrl-Q among what is typed, as in Docker: the way out of a terminal that takes every other key. */
+/**
+ * Detects the detach sequence Ctrl-P Ctrl-Q in terminal input, as Docker does. All other keys go to the
+ * container.
+ */
 
 const ctrlP = 0x10;
 const ctrlQ = 0x11;
 
-/** What is typed, until the two keys come one after the other: then `detach` is called, and nothing more comes. */
+/** Yields the input until it contains Ctrl-P Ctrl-Q, then calls `detach` and stops. */
 export async function* detachable(input: AsyncIterable<Buffer>, detach: () => void): AsyncGenerator<Buffer> {
-  /** A Ctrl-P is kept until it is known what follows it. */
+  /** Whether a trailing Ctrl-P is being held back until the next byte arrives. */
   let kept = false;
   for await (const typed of input) {
     const bytes: Buffer = kept ? Buffer.concat([Buffer.of(ctrlP), typed]) : typed;

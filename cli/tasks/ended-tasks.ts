@@ -1,10 +1,16 @@
-/** Tasks that are gone, as the cluster's journal tells of them: enough to ask their node for what they wrote. */
+/**
+ * Reconstructs deleted tasks from the cluster's journal, with enough detail to request their logs from their
+ * nodes.
+ */
 import { names } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { journalOf } from '../../operations/history/journal.ts';
 import type { Session } from '../session.ts';
 
-/** Of one job, or of one name, in the order in which they ended. `present` are left out. */
+/**
+ * Returns the deleted tasks of a job, or with a given name, in the order in which they finished. Tasks in
+ * `present` are excluded.
+ */
 export async function endedTasks(
   { client, namespace }: Session,
   wanted: { job: string } | { name: string },

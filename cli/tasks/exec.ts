@@ -1,4 +1,4 @@
-/** `gantry exec`: runs a command in a container of a running task, and ends with its exit code. */
+/** `gantry exec`: runs a command in a container of a running task, and exits with the command's exit code. */
 
 import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
@@ -14,20 +14,20 @@ export interface ExecOptions {
 }
 
 export const exec: CommandFunction<ExecOptions> = async (context, [word = '', ...command], options) => {
-  if (command.length === 0) throw new UsageError('say what to run: gantry exec TASK -- COMMAND');
+  if (command.length === 0) throw new UsageError('specify a command to run: gantry exec TASK -- COMMAND');
   const { terminal, io } = context;
   const stdin = options.stdin === true;
   const tty = options.tty === true && terminal.isInteractive;
-  if (options.tty && !tty) io.err('Not a terminal: the command gets none\n');
+  if (options.tty && !tty) io.err('Unable to use a TTY: input is not a terminal\n');
   const session = await context.session();
   const target = { task: await taskNamed(word, session), container: options.container };
   const stream = await openExec(session, target, { command, stdin, tty, stdout: true, stderr: !tty });
   const restore = tty ? handOver(terminal, stream) : () => {};
   try {
-    // Reading what is typed never ends by itself: it is given up with the stream.
+    // Not awaited, because reading the terminal may never finish. It is abandoned when the stream closes.
     if (stdin)
       sendInput(stream, terminal.input).catch((error: unknown) => {
-        io.err(`error: standard input cannot be read: ${failureText(error)}\n`);
+        io.err(`error: cannot read standard input: ${failureText(error)}\n`);
         stream.close();
       });
     const exitCode = await readOutput(stream, terminal.write);

@@ -1,4 +1,7 @@
-/** What `port-forward` names: a task, a running one of a job, or one behind a service and its ports. */
+/**
+ * Resolves the target of `gantry port-forward`: a task, a running task of a job, or a task behind a Service
+ * with its port mapping.
+ */
 import { Service, Task } from '../../api/kinds/resources.ts';
 import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -7,11 +10,17 @@ import type { Session } from '../session.ts';
 
 export interface ForwardTarget {
   task: string;
-  /** The task's port for one the user wrote. Throws ApiError BadRequest when the service has no such port. */
+  /**
+   * Maps a port given by the user to the task's port. Throws ApiError BadRequest if the Service has no such
+   * port.
+   */
   portOf: (port: number) => number;
 }
 
-/** `word` is a task, task/NAME, job/NAME or svc/NAME. Throws UsageError and ApiError NotFound or Conflict. */
+/**
+ * Resolves a task name, task/NAME, job/NAME or svc/NAME to a running task. Throws UsageError, or ApiError
+ * NotFound or Conflict.
+ */
 export async function forwardTarget(word: string, session: Session): Promise<ForwardTarget> {
   const { client, namespace, discovery } = session;
   const task = await client.get(Task, { namespace, name: await taskNamed(word, session) });
@@ -23,7 +32,10 @@ export async function forwardTarget(word: string, session: Session): Promise<For
   return { ...target, portOf: (port) => servicePort(service, task, port) };
 }
 
-/** Else the ports would open, and every connection to them fail. */
+/**
+ * Throws if the task is not running. Without this check, the local ports would open but every connection
+ * would fail.
+ */
 function checkRunning({ metadata, status }: Task): void {
   if (status.phase !== 'Running')
     throw new ApiError('Conflict', `task ${metadata.name} is not running: it is ${status.phase}`);
@@ -34,5 +46,8 @@ function servicePort({ metadata, spec }: Service, task: Task, port: number): num
   const number =
     found && targetPortNumber(task.spec, { targetPort: found.targetPort ?? port, protocol: 'TCP' });
   if (number !== undefined) return number;
-  throw new ApiError('BadRequest', `service ${metadata.name} has no port ${port} that its tasks have, too`);
+  throw new ApiError(
+    'BadRequest',
+    `service ${metadata.name} has no TCP port ${port} that maps to a port of its tasks`,
+  );
 }

@@ -1,4 +1,7 @@
-/** Showing one container's log: waiting for its start, naming its task in front of each line. */
+/**
+ * Prints one container's log, waiting for the container to start if needed and prefixing lines with the task
+ * name.
+ */
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
 import {
@@ -18,11 +21,14 @@ export interface LogView {
   session: Session;
   query: LogQuery;
   printer: LinePrinter;
-  /** One of many: that it has not started is nothing to tell. */
+  /** Whether this log is one of several. If so, a container that has not started is not reported. */
   oneOfMany: boolean;
 }
 
-/** Resolves with the exit code; failures are told here, so that one log's does not end the others. */
+/**
+ * Prints the log and returns an exit code. Errors are reported instead of thrown, so that one failing log
+ * does not stop the others.
+ */
 export async function showLog(view: LogView, source: LogSource): Promise<number> {
   const { context, session, query, printer, oneOfMany } = view;
   try {
@@ -36,7 +42,9 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
   }
 }
 
-/** Following a task that does not run yet: says so, and waits. */
+/**
+ * Waits for the container to start when following its log, and tells the user unless several logs are shown.
+ */
 function announceAndWait({ context, session, oneOfMany }: LogView, source: LogSource): Promise<LogSource> {
   const { metadata, status } = source.task;
   const why = whyNotRunning(status);
@@ -47,7 +55,10 @@ function announceAndWait({ context, session, oneOfMany }: LogView, source: LogSo
 
 const prefixColours: readonly Colour[] = ['cyan', 'green', 'yellow', 'magenta', 'blue', 'red'];
 
-/** Prints whole lines, each with the name of its source in front: lines of two sources never mix. */
+/**
+ * Prints log lines with an optional source prefix. Only whole lines are written, so output from different
+ * sources never mixes within a line.
+ */
 export class LinePrinter {
   readonly #io: Output;
   readonly #withPrefix: boolean;

@@ -1,6 +1,6 @@
 /**
- * `gantry logs`: what a task's containers wrote; of a job, what all its tasks wrote, ended attempts
- * included. With -f the log is followed, and tasks a job makes later join in.
+ * `gantry logs`: prints the container logs of a task, or of all tasks of a job, including finished attempts.
+ * With -f it follows the logs, including those of tasks that the job creates later.
  */
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -29,11 +29,14 @@ export interface LogsOptions {
   container?: string;
   allContainers?: boolean;
   selector?: string;
-  /** undefined: when there is more than one source. */
+  /**
+   * Whether to prefix lines with their source. If unset, lines are prefixed when there is more than one
+   * source.
+   */
   prefix?: boolean;
 }
 
-/** Every task a label selector finds; of one job, if its name is known. */
+/** The tasks that match a label selector. `job` is set if they are the tasks of one named job. */
 interface TaskSet {
   labelSelector: string;
   job?: string;
@@ -64,7 +67,7 @@ async function showNamed(call: LogCall, name: string): Promise<number> {
     const gone = hasReason(error, 'NotFound') ? (await goneTasks(call, { name }, [])).at(-1) : undefined;
     if (!gone) throw error;
     if (gone.spec.containers.length === 0)
-      throw new ApiError('NotFound', `task ${name} ended before it had started: it wrote nothing`);
+      throw new ApiError('NotFound', `task ${name} terminated before it started and has no logs`);
     return showGone(call, gone, new LinePrinter(context.io, options.prefix ?? false));
   }
   return showTask(call, task);
@@ -72,13 +75,13 @@ async function showNamed(call: LogCall, name: string): Promise<number> {
 
 function logQuery(options: LogsOptions): LogQuery {
   const { follow, previous, timestamps, tail, since, sinceTime, limitBytes, grep } = options;
-  if (tail !== undefined && !/^-?\d+$/.test(tail)) throw new UsageError('--tail: want a number of lines');
+  if (tail !== undefined && !/^-?\d+$/.test(tail)) throw new UsageError('--tail: expected a number of lines');
   if (since !== undefined && sinceTime !== undefined)
     throw new UsageError('only one of --since and --since-time may be given');
   if (sinceTime !== undefined && Number.isNaN(Date.parse(sinceTime)))
-    throw new UsageError('--since-time: want an RFC 3339 time such as 2030-01-31T12:00:00Z');
+    throw new UsageError('--since-time: expected an RFC 3339 time such as 2030-01-31T12:00:00Z');
   if (limitBytes !== undefined && !/^[1-9]\d{0,14}$/.test(limitBytes))
-    throw new UsageError('--limit-bytes: want a number of bytes');
+    throw new UsageError('--limit-bytes: expected a positive number of bytes');
   return {
     follow: follow === true,
     previous: previous === true,
@@ -93,13 +96,16 @@ function logQuery(options: LogsOptions): LogQuery {
   };
 }
 
-/** `web-0-0`, `task/web-0-0`, `job/web`, `job web`, `svc/web`, or `web`: a task, or else a job. */
+/**
+ * Resolves the arguments to a task or a set of tasks. Accepts `web-0-0`, `task/web-0-0`, `job/web`, `job web`
+ * and `svc/web`. A bare name is tried as a task first, then as a job.
+ */
 async function scopeOf(args: readonly string[], session: Session, options: LogsOptions): Promise<LogScope> {
   if (options.selector !== undefined) return { labelSelector: options.selector };
   const words = args.length === 1 ? (args[0] ?? '').split('/') : args;
   const [first = '', second] = words;
   if (first === '' || words.length > 2)
-    throw new UsageError('say whose: a task, job/NAME, svc/NAME or -l SELECTOR');
+    throw new UsageError('specify a task, job/NAME, svc/NAME or -l SELECTOR');
   checkName(second ?? first);
   const isPast = (options.since ?? options.sinceTime) !== undefined && !options.follow;
   if (second === undefined) return guessScope(first, session, isPast);
@@ -108,7 +114,7 @@ async function scopeOf(args: readonly string[], session: Session, options: LogsO
   if (kind === Job.kind) return jobScope(second, session, isPast);
   const labelSelector = await tasksSelector(kind, second, session);
   if (labelSelector === undefined)
-    throw new UsageError(`${kind} has no logs: name a task, a job or a service`);
+    throw new UsageError(`${kind} has no logs; specify a task, a job or a service`);
   return { labelSelector };
 }
 
@@ -122,18 +128,21 @@ async function guessScope(name: string, session: Session, isPast: boolean): Prom
   }
   return jobScope(name, session, isPast).catch((error: unknown) => {
     throw hasReason(error, 'NotFound')
-      ? new ApiError('NotFound', `there is no task and no job "${name}" in namespace ${session.namespace}`)
+      ? new ApiError('NotFound', `no task or job named "${name}" found in namespace ${session.namespace}`)
       : error;
   });
 }
 
-/** Of a job that is gone, too: its tasks may have left something. */
+/**
+ * Returns the scope for a job's tasks. With `isPast`, the job need not exist, because the logs of its deleted
+ * tasks may remain.
+ */
 async function jobScope(name: string, { client, namespace }: Session, isPast = false): Promise<LogScope> {
   if (!isPast) await client.get(Job, { namespace, name });
   return { labelSelector: `${jobNameLabel}=${name}`, job: name };
 }
 
-/** Those that ended since the moment that is asked for; none where none is. */
+/** Returns the deleted tasks that finished after --since or --since-time, or none if neither flag is set. */
 async function goneTasks(
   { context, session, query }: LogCall,
   wanted: Parameters<typeof endedTasks>[1],
@@ -146,7 +155,10 @@ async function goneTasks(
   return endedTasks(session, wanted, { from, present, signal: context.signal });
 }
 
-/** Its node may have let go of the log, or be gone itself: the others are shown all the same. */
+/**
+ * Prints the logs of a deleted task. Its node may have removed the logs or been deleted itself; such a
+ * failure does not stop the other logs.
+ */
 async function showGone(call: LogCall, task: Task, printer: LinePrinter): Promise<number> {
   let code: number = exitCodes.ok;
   for (const source of logSources(task, { all: true }))
@@ -158,7 +170,9 @@ async function showTask(call: LogCall, task: Task): Promise<number> {
   const { container, allContainers = false } = call.options;
   const sources = logSources(task, { all: allContainers, ...(container === undefined ? {} : { container }) });
   if (container === undefined && !allContainers && task.spec.containers.length > 1)
-    call.context.io.err(`Showing container ${sources[0]?.container}; others: -c NAME or --all-containers\n`);
+    call.context.io.err(
+      `Defaulted to container ${sources[0]?.container}; select others with -c NAME or --all-containers\n`,
+    );
   const printer = new LinePrinter(call.context.io, call.options.prefix ?? sources.length > 1);
   const codes = await Promise.all(
     sources.map((source) => showLog({ ...call, printer, oneOfMany: false }, source)),
@@ -166,7 +180,7 @@ async function showTask(call: LogCall, task: Task): Promise<number> {
   return Math.max(...codes);
 }
 
-/** Tasks in the order of their index and attempt. */
+/** Prints the logs of a set of tasks, ordered by index and attempt. */
 async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   const { session, options } = call;
   const printer = new LinePrinter(call.context.io, options.prefix ?? true);
@@ -175,16 +189,19 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   const { items } = await session.client.list(Task, { namespace: session.namespace, labelSelector });
   const { job } = scope;
   let gone = job === undefined ? [] : await goneTasks(call, { job }, items);
-  // A name alone may have been that of a task.
+  // A bare name that matches no job may be the name of a deleted task.
   if (job !== undefined && items.length + gone.length === 0) gone = await goneTasks(call, { name: job }, []);
-  if (items.length + gone.length === 0) throw new ApiError('NotFound', 'there are no tasks to show logs of');
+  if (items.length + gone.length === 0) throw new ApiError('NotFound', 'no tasks found to show logs for');
   let code: number = exitCodes.ok;
   for (const task of gone) code = Math.max(code, await showGone(call, task, printer));
   for (const task of items.sort(byName)) code = Math.max(code, await showAll(call, task, printer));
   return code;
 }
 
-/** Imports the stream on first use, so that `gantry logs` without `--follow` does not load RxJS. */
+/**
+ * Follows the logs of a set of tasks. The stream is imported lazily, so that `gantry logs` without `--follow`
+ * does not load RxJS.
+ */
 async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter): Promise<number> {
   const { mergedLogs } = await import('../../operations/watch/merged-logs.ts');
   const { context, session, query, options } = call;
@@ -198,7 +215,7 @@ async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter):
   return code;
 }
 
-/** For a set of tasks, the default is all containers. */
+/** Returns the containers to show for a set of tasks. Defaults to all containers. */
 function containersOf({ container, allContainers = true }: LogsOptions): {
   container?: string;
   all: boolean;

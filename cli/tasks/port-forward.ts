@@ -1,4 +1,4 @@
-/** `gantry port-forward`: ports of this machine that lead to ports of a task or a service, until Ctrl-C. */
+/** `gantry port-forward`: forwards local ports to a task or a Service until interrupted. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -11,7 +11,7 @@ import { forwardTarget } from './forward-target.ts';
 import { tunnel } from './port-tunnel.ts';
 
 interface PortPair {
-  /** 0: any free one. */
+  /** The local port. 0 picks a free port. */
   local: number;
   remote: number;
 }
@@ -23,7 +23,8 @@ export interface PortForwardOptions {
 export const portForward: CommandFunction<PortForwardOptions> = async (context, args, { address }) => {
   const [word = '', ...words] = args;
   const pairs = words.map(parsePair);
-  if (pairs.length === 0) throw new UsageError('say which ports: LOCAL:REMOTE, or one number for both');
+  if (pairs.length === 0)
+    throw new UsageError('specify at least one port: LOCAL:REMOTE, or a single number for both');
   const session = await context.session();
   const { task, portOf } = await forwardTarget(word, session);
   const open = new Set<Socket>();
@@ -64,12 +65,15 @@ async function listen(server: Server, host: string, port: number): Promise<numbe
     await once(server, 'listening');
   } catch (error) {
     const why = messageOf(error);
-    throw new ApiError('Conflict', `port ${port} cannot be used here: ${why}`, {}, error);
+    throw new ApiError('Conflict', `cannot listen on local port ${port}: ${why}`, {}, error);
   }
   return (server.address() as AddressInfo).port;
 }
 
-/** `8080:80`, `80` for the same on both sides, `:80` for any free local one. Throws UsageError. */
+/**
+ * Parses a port mapping: `8080:80`, `80` for the same port on both sides, or `:80` for a free local port.
+ * Throws UsageError if it is invalid.
+ */
 function parsePair(text: string): PortPair {
   const [, local, colon, remote = ''] = /^(\d{0,5})(:?)(\d{0,5})$/.exec(text) ?? [];
   if (local === undefined) throw badPair(text);
@@ -80,5 +84,5 @@ function parsePair(text: string): PortPair {
 }
 
 function badPair(text: string): UsageError {
-  return new UsageError(`not a pair of ports: ${JSON.stringify(text)}; write LOCAL:REMOTE`);
+  return new UsageError(`invalid port mapping ${JSON.stringify(text)}: expected LOCAL:REMOTE`);
 }

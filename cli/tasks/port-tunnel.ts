@@ -1,4 +1,7 @@
-/** One connection to a port of a task: bytes both ways through a stream of its own, each half ended by itself. */
+/**
+ * Tunnels one TCP connection to a task's port over a dedicated stream. Each direction can be closed
+ * independently.
+ */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { Task } from '../../api/kinds/resources.ts';
@@ -14,7 +17,7 @@ export interface PortTarget {
   port: number;
 }
 
-/** Resolves when both sides are over; throws what the server says when the port cannot be reached. */
+/** Copies data until both directions are closed. Throws the server's error if the port is unreachable. */
 export async function tunnel(
   local: Socket,
   { openStream, namespace }: Session,
@@ -40,7 +43,7 @@ async function sendAll(local: Socket, stream: ChannelSocket): Promise<void> {
         await stream.send(portChannel.data, chunk.subarray(at, at + chunkBytes));
     await stream.closeChannel(portChannel.data);
   } catch {
-    // The program at this end broke off: its stream is closed with it.
+    // The local client aborted the connection. The socket's close handler closes the stream.
   }
 }
 

@@ -1,10 +1,12 @@
-/** A command in a container of a task: fed and read. What `exec`, `attach` and `cp` have in common. */
+/**
+ * Sends input to and reads output from a process in a task's container. Shared by `exec`, `attach` and `cp`.
+ */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { channel, chunkBytes, encodeSize, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Terminal } from '../../lib/terminal/terminal.ts';
 
-/** Hands every piece of output to `take`, and resolves with the command's exit code. */
+/** Passes each chunk of output to `take`, and returns the command's exit code. */
 export async function readOutput(
   stream: ChannelSocket,
   take: (from: 'stdout' | 'stderr', bytes: Buffer) => Promise<void>,
@@ -19,7 +21,7 @@ export async function readOutput(
   throw new ApiError('ServiceUnavailable', 'the connection to the task was lost');
 }
 
-/** Sends all of `input` and says that it is over; stops early when the stream does. */
+/** Sends all of `input`, then closes the stdin channel. Stops early if the stream closes. */
 export async function sendInput(stream: ChannelSocket, input: AsyncIterable<Buffer>): Promise<void> {
   for await (const bytes of input) {
     for (let at = 0; at < bytes.length; at += chunkBytes)
@@ -29,7 +31,10 @@ export async function sendInput(stream: ChannelSocket, input: AsyncIterable<Buff
   await stream.closeChannel(channel.stdin);
 }
 
-/** Keys and sizes go to the task as they are, until the returned function is called. */
+/**
+ * Puts the terminal in raw mode and forwards size changes to the task. Returns a function that restores the
+ * terminal.
+ */
 export function handOver(terminal: Terminal, stream: ChannelSocket): () => void {
   const tellSize = (): void => void stream.sendFrame(encodeSize(terminal.size()));
   const stopTelling = terminal.onResize(tellSize);

@@ -1,4 +1,4 @@
-/** Rows of the command table: logs of tasks, and streams to them. */
+/** Command table rows for logs, exec, attach, cp and port-forward. */
 import type { CommandRow } from '../command.ts';
 import { selector } from '../command-flags.ts';
 
@@ -8,16 +8,16 @@ export const taskRows: readonly CommandRow[] = [
     arguments: '[task-or-job...]',
     summary: 'print the logs of a task, or of all tasks of a job or a service',
     flags: [
-      { flags: '-f, --follow', description: 'keep printing as more is written, also after a restart' },
-      { flags: '--tail <lines>', description: 'print only this many of the last lines' },
+      { flags: '-f, --follow', description: 'stream the logs, continuing across container restarts' },
+      { flags: '--tail <lines>', description: 'number of most recent lines to print' },
       { flags: '--since <duration>', description: 'print only lines newer than this, such as 5m' },
       {
         flags: '--since-time <time>',
         description: 'print only lines after this time, such as 2030-01-31T12:00:00Z',
       },
-      { flags: '--grep <text>', description: 'only lines with this in them' },
+      { flags: '--grep <text>', description: 'print only lines that contain this text' },
       { flags: '--limit-bytes <count>', description: 'print at most this many bytes of each log' },
-      { flags: '--timestamps', description: 'print the time of each line' },
+      { flags: '--timestamps', description: 'include a timestamp on each line' },
       { flags: '-c, --container <name>', description: 'container whose log to print' },
       { flags: '--all-containers', description: 'print the logs of all containers of the task' },
       {
@@ -27,9 +27,9 @@ export const taskRows: readonly CommandRow[] = [
       selector,
       {
         flags: '--prefix',
-        description: "put the task's name before each line, even if there is only one task",
+        description: 'prefix each line with the task name, even if there is only one task',
       },
-      { flags: '--no-prefix', description: "never put the task's name before each line" },
+      { flags: '--no-prefix', description: 'do not prefix lines with the task name' },
     ],
     examples: '  gantry logs web-0-0 -f\n  gantry logs job/web --tail 20',
     load: async () => (await import('./logs.ts')).logs,
@@ -41,7 +41,7 @@ export const taskRows: readonly CommandRow[] = [
     flags: [
       { flags: '-c, --container <name>', description: 'container to run in' },
       { flags: '-i, --stdin', description: 'pass standard input to the command' },
-      { flags: '-t, --tty', description: 'run the command in a terminal' },
+      { flags: '-t, --tty', description: 'allocate a terminal for the command' },
     ],
     examples: '  gantry exec web-0-0 -- ls -l /\n  gantry exec -it job/web -- sh',
     load: async () => (await import('./exec.ts')).exec,
@@ -49,7 +49,7 @@ export const taskRows: readonly CommandRow[] = [
   {
     name: 'attach',
     arguments: '<task>',
-    summary: 'connect to the output and input of a running container; it keeps running when you leave',
+    summary: 'attach to the input and output of a running container; it keeps running after you detach',
     flags: [
       { flags: '-c, --container <name>', description: 'container to attach to' },
       {
@@ -64,7 +64,7 @@ export const taskRows: readonly CommandRow[] = [
   {
     name: 'cp',
     arguments: '<from> <to>',
-    summary: 'copy files and directories to or from a task; its container needs tar',
+    summary: 'copy files and directories to or from a task; requires tar in the container',
     flags: [{ flags: '-c, --container <name>', description: 'container to copy to or from' }],
     examples: '  gantry cp web-0-0:/etc/hosts .\n  gantry cp site web-0-0:/www',
     load: async () => (await import('./cp.ts')).copy,

@@ -1,4 +1,7 @@
-/** `gantry top nodes|tasks|jobs --from 6h`: what was used over that time, from what the API server has measured. */
+/**
+ * `gantry top nodes|tasks|jobs --from 6h`: shows resource usage over a time range, from the API server's
+ * metrics history.
+ */
 import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kinds/history/measurements.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
@@ -23,7 +26,7 @@ export const topJobs: CommandFunction<TopOptions> = (context, args, options) =>
   topPast(context, { of: 'job', name: args[0] }, { ...options, from: options.from ?? '1h' });
 
 const minuteMs = 60_000;
-/** As many characters has a spark line. */
+/** The width of a sparkline, in characters. */
 const steps = 24;
 
 export async function topPast(
@@ -32,10 +35,12 @@ export async function topPast(
   options: TopOptions & { from: string },
 ): Promise<number> {
   if (options.selector || options.containers)
-    throw new UsageError('--from: what is past is known by name alone, without -l and --containers');
+    throw new UsageError(
+      '-l and --containers cannot be combined with --from; usage history can only be selected by name',
+    );
   const by = options.sortBy;
   if (by !== undefined && by !== 'cpu' && by !== 'memory')
-    throw new UsageError(`--sort-by: want cpu or memory, not ${JSON.stringify(by)}`);
+    throw new UsageError(`--sort-by: expected cpu or memory, got ${JSON.stringify(by)}`);
   const nowMs = context.clock.now();
   const from = parseMoment(options.from, '--from', nowMs);
   const to = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
@@ -50,7 +55,7 @@ export async function topPast(
   if (used.length === 0)
     throw new ApiError(
       'NotFound',
-      `nothing was measured of ${name === undefined ? `any ${of}` : `${of} ${name}`} in that time`,
+      `no metrics found for ${name === undefined ? `any ${of}` : `${of} ${name}`} in that time range`,
     );
   if (by) used.sort((left, right) => meanOf(right, by) - meanOf(left, by));
   const rows = used.map((each) => [
@@ -94,7 +99,7 @@ function meanOf({ values }: Pick<MeasuredSeries, 'values'>, resource: 'cpu' | 'm
 
 const levels = '▁▂▃▄▅▆▇█';
 
-/** From nothing to the highest of them; a gap where nothing was measured. */
+/** Draws a sparkline scaled from zero to the highest value. Missing samples are shown as spaces. */
 export function sparkLine(values: readonly (number | null)[]): string {
   const most = Math.max(1, ...values.map((value) => value ?? 0));
   return values

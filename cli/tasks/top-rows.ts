@@ -1,22 +1,25 @@
-/** Rows of the command table for `gantry top`. */
+/** Command table rows for `gantry top`. */
 import type { CommandRow } from '../command.ts';
 import { allNamespaces, type CommandFlag, selector } from '../command-flags.ts';
 
 const flags: readonly CommandFlag[] = [
   selector,
   { flags: '--sort-by <resource>', description: 'sort by cpu or memory, highest first' },
-  { flags: '--no-headers', description: 'print no header line' },
+  { flags: '--no-headers', description: 'do not print headers' },
 ];
 const past: readonly CommandFlag[] = [
-  { flags: '--from <moment>', description: 'least, mean and most since then, up to a day ago: 6h, 02:00' },
-  { flags: '--to <moment>', description: 'until then (default: now)' },
+  {
+    flags: '--from <time>',
+    description: 'show minimum, mean and maximum usage since this time, at most a day ago: 6h, 02:00',
+  },
+  { flags: '--to <time>', description: 'end of the time range (default: now)' },
 ];
 
 export const topRows: readonly CommandRow[] = [
   {
     name: 'top nodes',
     arguments: '[name]',
-    summary: 'show the usage of nodes, and how much of their allocatable resources that is',
+    summary: 'show the resource usage of nodes, also as a percentage of allocatable',
     aliases: ['node', 'no'],
     flags: [...flags, ...past],
     load: async () => (await import('./top.ts')).topNodes,
@@ -24,7 +27,7 @@ export const topRows: readonly CommandRow[] = [
   {
     name: 'top tasks',
     arguments: '[name]',
-    summary: 'show the usage of tasks beside their requests and limits',
+    summary: 'show the resource usage of tasks compared with their requests and limits',
     aliases: ['task', 'gt', 'pods', 'pod', 'po'],
     flags: [
       ...flags,
@@ -38,7 +41,7 @@ export const topRows: readonly CommandRow[] = [
     name: 'top jobs',
     isDefault: true,
     arguments: '[name]',
-    summary: 'show what jobs used over the last hour, or since --from',
+    summary: 'show the resource usage of jobs over the last hour, or since --from',
     aliases: ['job', 'gj'],
     flags: [...flags.slice(1), ...past, allNamespaces],
     load: async () => (await import('./top-past.ts')).topJobs,

@@ -1,4 +1,7 @@
-/** `gantry top nodes` and `top tasks`: what is used now, against what there is or was asked for. */
+/**
+ * `gantry top nodes` and `top tasks`: show current resource usage compared with allocatable resources, or
+ * with requests and limits.
+ */
 
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
@@ -28,7 +31,7 @@ interface Metrics {
   containers?: { name: string; usage: Record<string, string> }[];
 }
 
-/** A row before it is printed: what it is sorted by beside what it says. */
+/** A table row, with the usage values that --sort-by needs. */
 interface Line {
   name: string;
   usage: ResourceAmounts;
@@ -36,7 +39,7 @@ interface Line {
 }
 
 function isPast(options: TopOptions): options is TopOptions & { from: string } {
-  if (options.to !== undefined && options.from === undefined) throw new UsageError('--to: needs --from');
+  if (options.to !== undefined && options.from === undefined) throw new UsageError('--to requires --from');
   return options.from !== undefined;
 }
 
@@ -59,11 +62,23 @@ export const topNodes: CommandFunction<TopOptions> = async (context, args, optio
     const reserved = tasks ? reserveCells(status, tasks.get(name) ?? []) : ['-', '-', '-'];
     return { name, usage, cells: [name, ...cells, ...reserved] };
   });
-  const header = ['NAME', 'CPU(cores)', 'CPU%', 'MEMORY(bytes)', 'MEMORY%', 'RESERVED', 'FORECAST', 'LENT'];
+  const header = [
+    'NAME',
+    'CPU(cores)',
+    'CPU%',
+    'MEMORY(bytes)',
+    'MEMORY%',
+    'RESERVED',
+    'FORECAST',
+    'RECLAIMED',
+  ];
   return print(context, header, lines, options);
 };
 
-/** Those that are not over, of one node or of all; undefined: the user may see nodes and not what all run. */
+/**
+ * Returns the unfinished tasks of one node or of all nodes, keyed by node name. Returns undefined if the user
+ * may not list tasks in all namespaces.
+ */
 async function tasksByNode(
   client: Client,
   node: string | undefined,
@@ -83,7 +98,10 @@ async function tasksByNode(
   return tasks;
 }
 
-/** Cpu and memory that tasks have for themselves, what of it they are expected to use, and what is lent to others. */
+/**
+ * Returns the RESERVED, FORECAST and RECLAIMED cells: the CPU and memory that tasks reserve, their expected
+ * usage, and the reclaimed resources allocated to other tasks.
+ */
 function reserveCells(status: Node['status'], tasks: readonly Task[]): string[] {
   const taken = takenRoom(tasks);
   const { cpu, memory } = lentNames;
@@ -116,7 +134,7 @@ export const topTasks: CommandFunction<TopOptions> = async (context, args, optio
   return print(context, header, lines, options);
 };
 
-/** One line for the task, or one for each of its containers. */
+/** Returns one row for the task or, with --containers, one row per container. */
 function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions): Line[] {
   const { name, namespace = '' } = metrics.metadata;
   const used = (metrics.containers ?? []).map((container) => ({
@@ -140,7 +158,7 @@ function shares(usage: ResourceAmounts, containers: readonly Container[]): strin
   const requests = total(containers.map(({ resources }) => resourceAmounts(resources.requests)));
   const limits = containers.map(({ resources }) => resourceAmounts(resources.limits));
   return ['cpu', 'memory'].flatMap((resource) => {
-    // One container without a limit may use as much as there is.
+    // If any container has no limit, the task as a whole has none.
     const limit = limits.every((each) => each[resource]) ? total(limits)[resource] : undefined;
     return [
       amountText(resource, usage),
@@ -156,7 +174,7 @@ async function readMetrics(
   { name, options }: { name: string | undefined; options: TopOptions },
 ): Promise<Metrics[]> {
   if (name !== undefined) {
-    if (options.selector) throw new UsageError('give a name or a selector, not both');
+    if (options.selector) throw new UsageError('specify a name or a selector, not both');
     checkName(name);
     return [(await client.raw(`${path}/${name}`)) as Metrics];
   }
@@ -171,13 +189,13 @@ async function whyNothing(client: Client): Promise<string> {
   const isSimulated = ({ metadata }: Node): boolean => metadata.labels?.[simulatedLabel] !== undefined;
   const isPlain = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Unconfined');
   if (nodes.length > 0 && nodes.every(isSimulated))
-    return 'nothing is measured here: all nodes are simulated';
+    return 'metrics are not available: all nodes are simulated';
   if (nodes.length > 0 && nodes.every(isPlain))
-    return 'nothing is measured here: tasks are plain processes, not containers';
-  return 'nothing was measured yet: numbers come with the first ten seconds';
+    return 'metrics are not available: tasks run as plain processes, not in containers';
+  return 'metrics are not available yet; the first sample takes about ten seconds';
 }
 
-/** Agents of earlier versions do not measure these. */
+/** The bandwidth columns. They are optional because older agents do not report them. */
 const bandwidths = { [networkBandwidth]: 'NETWORK(bits/s)', [diskBandwidth]: 'DISK(bytes/s)' };
 
 function withBandwidth(header: string[], lines: readonly Line[]): { header: string[]; lines: Line[] } {
@@ -190,7 +208,7 @@ function withBandwidth(header: string[], lines: readonly Line[]): { header: stri
   };
 }
 
-/** Three digits: `12.5M`. */
+/** Formats a rate with three significant digits, such as `12.5M`. */
 function rateText(rate: number): string {
   const power = rate < 1000 ? 0 : Math.min(4, Math.floor(Math.log10(rate) / 3));
   return `${Number((rate / 1000 ** power).toPrecision(3))}${['', 'k', 'M', 'G', 'T'][power]}`;
@@ -200,7 +218,7 @@ function print(context: CommandContext, titles: string[], measured: Line[], opti
   const { header, lines } = withBandwidth(titles, measured);
   const by = options.sortBy;
   if (by !== undefined && by !== 'cpu' && by !== 'memory')
-    throw new UsageError(`--sort-by: want cpu or memory, not ${JSON.stringify(by)}`);
+    throw new UsageError(`--sort-by: expected cpu or memory, got ${JSON.stringify(by)}`);
   const sorted = by ? [...lines].sort((a, b) => (b.usage[by] ?? 0) - (a.usage[by] ?? 0)) : lines;
   const rows = sorted.map(({ cells }) => cells);
   context.io.out(formatTable(options.headers === false ? rows : [header, ...rows]));
@@ -213,7 +231,7 @@ function total(parts: readonly ResourceAmounts[]): ResourceAmounts {
   return sum;
 }
 
-/** kubectl's forms: `12m`, `34Mi`. */
+/** Formats an amount as kubectl does: `12m`, `34Mi`. */
 function amountText(resource: string, usage: ResourceAmounts): string {
   const amount = usage[resource] ?? 0;
   return resource === 'cpu' ? `${amount}m` : formatMebibytes(amount);

@@ -12,9 +12,9 @@ export async function whyConnection(
   [client = '', server = '', port, ...more]: readonly string[],
   { session, json }: { session: Session; json: boolean },
 ): Promise<string> {
-  if (server === '' || more.length > 0) throw new UsageError(`say between whom: ${usage}`);
+  if (server === '' || more.length > 0) throw new UsageError(`specify a client and a server: ${usage}`);
   const { from, to, ports } = await explainConnection({ from: client, to: server, port }, session);
-  if (ports.length === 0) throw new UsageError(`${server} declares no ports: say which: ${usage}`);
+  if (ports.length === 0) throw new UsageError(`${server} declares no ports; specify one: ${usage}`);
   if (json) return jsonText({ from: nameOf(from), to: nameOf(to), ports });
   return ports.map((verdict) => verdictText(verdict, from, to)).join('');
 }
@@ -40,19 +40,19 @@ function reasonOf(side: SideVerdict, from: Party, to: Party): string {
   const [own, other] = side.direction === 'Egress' ? [from, to] : [to, from];
   const name = own.task?.metadata.name ?? own.address;
   if (!side.allowed)
-    return `refused: ${name} is selected by ${side.policies.join(', ')}, and no rule there names ${nameOf(other)} with this port`;
+    return `refused: ${name} is selected by ${side.policies.join(', ')}, and none of their rules allows ${nameOf(other)} on this port`;
   switch (side.why) {
     case 'Rule':
       return `allowed by ${side.by.policy}, ${side.by.rule}`;
     case 'NotSelected':
       return `allowed: no policy selects ${name}`;
     case 'SharedNetwork':
-      return `allowed: ${name} shares the network of its node, where policies do not hold`;
+      return `allowed: ${name} uses the host network, where network policies do not apply`;
     case 'OwnNode':
-      return `allowed: a task and its own node always reach each other`;
+      return `allowed: traffic between a task and its own node is always allowed`;
     case 'Itself':
-      return 'allowed: a task always reaches itself';
+      return 'allowed: traffic from a task to itself is always allowed';
     case 'Outside':
-      return `not up to the cluster: ${name} is outside`;
+      return `not enforced: ${name} is outside the cluster`;
   }
 }

@@ -1,4 +1,4 @@
-/** The text of `gantry why`. */
+/** Formats the explanations of `gantry why` as text. */
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Explanation, Note } from '../../operations/why/explain.ts';
@@ -33,7 +33,10 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
   }
 }
 
-/** A note is a paragraph of its own, except that the scale of a job leads directly to its pending task. */
+/**
+ * Formats a note as its own paragraph. A JobScale note has no blank line after it, because the job's pending
+ * task follows directly.
+ */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;
 }
@@ -42,9 +45,9 @@ function poolText(
   { pool, nodes, wanted, reason, obstacles, machines }: PoolExplanation,
   nowMs: number,
 ): string {
-  const count = nodes === wanted ? `${nodes}, as many as` : `${nodes} of the ${wanted} that`;
+  const count = nodes === wanted ? `${nodes}` : `${nodes} of ${wanted}`;
   return [
-    `node pool ${pool} has ${count} it is to have\n`,
+    `node pool ${pool} has ${count} ${nodes === wanted ? 'nodes, as desired' : 'desired nodes'}\n`,
     reason ? `last change: ${reason}\n` : '',
     ...obstacles.map((obstacle) => `${obstacle.reason}: ${obstacle.message}\n`),
     machines.length > 0 ? `\n${formatTable(machineRows(machines, nowMs))}` : '',
@@ -55,15 +58,16 @@ function reservationText(explanation: ReservationExplanation): string {
   const { reservation, reason, message, placed, units, tasks, earliest } = explanation;
   return [
     `reservation ${reservation} is ${reason}${message ? `: ${message}` : ''}\n`,
-    `  units with room: ${placed} of ${units}; tasks in them: ${tasks}\n`,
-    earliest === undefined ? '' : `  all would have room at ${earliest}\n`,
+    `  units placed: ${placed} of ${units}; tasks in them: ${tasks}\n`,
+    earliest === undefined ? '' : `  all units could be placed at ${earliest}\n`,
   ].join('');
 }
 
 function queuedJobText({ job, message, ideas }: QueueExplanation): string {
-  const head = `job ${job} waits: ${message}\n`;
+  const head = `job ${job} is waiting: ${message}\n`;
   if (!ideas) return head;
-  if (ideas.length === 0) return `${head}\nNo single change that was tried would let in more.\n`;
+  if (ideas.length === 0)
+    return `${head}\nNone of the single changes that were simulated would admit more tasks.\n`;
   const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} tasks`]);
-  return `${head}\nIt would have more (each tried with the queue controller's own code)\n${formatTable(rows)}`;
+  return `${head}\nMore tasks would be admitted (simulated with the queue controller)\n${formatTable(rows)}`;
 }

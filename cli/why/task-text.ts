@@ -1,4 +1,4 @@
-/** The text of `gantry why` for a bound or a pending task. */
+/** Formats the output of `gantry why` for a bound or pending task. */
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -15,17 +15,20 @@ export function boundTaskText({ task, leaving, nodes }: BoundTaskExplanation): s
   return `${leaving ? `task ${keyOf(task)} ${leaving}\n` : ''}${placementText(task, nodes)}`;
 }
 
-/** Scores as they are now: others have come and gone since the task was placed. */
+/**
+ * Explains a bound task's placement. The scores are computed now, and may differ from those at the time it
+ * was scheduled.
+ */
 function placementText(task: Task, nodes: readonly RankedNode[]): string {
   const { nodeName } = task.spec;
   const position = nodes.findIndex(({ node }) => node === nodeName);
   if (task.spec.lent)
-    return `task ${keyOf(task)} runs on ${nodeName}, on room that others reserve there and do not use; it ends when they want it back\n`;
+    return `task ${keyOf(task)} runs on ${nodeName} on reclaimed resources, which other tasks reserve but do not use; it is evicted when they need them\n`;
   const place =
     position < 0
-      ? `it would not be placed on ${nodeName} again`
-      : `of ${nodes.length} nodes that would take it, ${nodeName} is number ${position + 1}`;
-  const lines = [`task ${keyOf(task)} is bound to ${nodeName}; decided again now, ${place}`];
+      ? `it would not be placed on ${nodeName}`
+      : `${nodeName} would rank ${position + 1} of ${nodes.length} feasible nodes`;
+  const lines = [`task ${keyOf(task)} is bound to ${nodeName}; if it were scheduled now, ${place}`];
   const delay = whyNotRunning(task.status);
   if (delay !== undefined) lines.unshift(`task ${keyOf(task)} is ${task.status.phase}: ${delay}`);
   const shown = nodes.filter((_node, at) => at < shownNodes || at === position);
@@ -49,7 +52,7 @@ function scoreHead({ plugin, weight }: RankedNode['scores'][number]): string {
 
 function whyTable({ node, scores }: RankedNode): string[] {
   const rows = scores.map(({ plugin, score, why: reason }) => [`  ${plugin}`, `${score}`, reason]);
-  return rows.length === 0 ? [] : [`What the scores of ${node} come from`, formatTable(rows).trimEnd()];
+  return rows.length === 0 ? [] : [`Score breakdown for ${node}`, formatTable(rows).trimEnd()];
 }
 
 export function pendingTaskText({
@@ -71,10 +74,10 @@ export function pendingTaskText({
     lines.push('', formatTable([['NODES', 'FILTER', 'REASON'], ...rows]).trimEnd());
   }
   if (counterfactuals.length === 0)
-    lines.push('', 'No single change, and no two that were tried, would place it.');
+    lines.push('', 'None of the simulated changes, alone or in pairs, would allow it to be placed.');
   else {
     const rows = counterfactuals.map(({ text, node }) => [`  ${text}`, `on ${node}`]);
-    lines.push('', "It would be placed (each tried with the scheduler's own code on a copy of the cell)");
+    lines.push('', 'It would be placed (simulated with the scheduler on a copy of the cluster)');
     lines.push(formatTable(rows).trimEnd());
   }
   return `${lines.join('\n')}\n`;

@@ -13,9 +13,10 @@ export interface WhyOptions {
   profile?: string;
 }
 
-/** Exits with 0 whenever there is an explanation, even if the task fits on no node. */
+/** Prints the explanation. Exits with 0 whenever there is one, even if the task fits on no node. */
 export const why: CommandFunction<WhyOptions> = async (context, args, { output, profile }) => {
-  if (args.length === 0) throw new UsageError('say which task: gantry why task/NAME or job/NAME');
+  if (args.length === 0)
+    throw new UsageError('specify what to explain, such as gantry why task/NAME or job/NAME');
   const json = wantsJson(output);
   const { io, clock } = context;
   const session = await context.session();

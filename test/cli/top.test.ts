@@ -90,7 +90,7 @@ describe('top', () => {
       /^NAME +CPU\(least\) .*\nweb-0-0 +100m +100m +100m +█+ +32Mi +32Mi +32Mi +█+\n$/,
     );
     expect((await line.gantry('top node n1 --from 1h --no-headers')).out).toMatch(/^n1 +250m /);
-    expect((await line.gantry('top jobs')).err).toContain('nothing was measured of any job in that time');
+    expect((await line.gantry('top jobs')).err).toContain('no metrics found for any job in that time range');
     expect((await line.gantry('top tasks --from 1h -l a=b')).err).toContain('by name alone');
     expect((await line.gantry('top tasks --to 1h')).err).toContain('needs --from');
     // Alone it tells of jobs, and this task has none.
