@@ -5,25 +5,31 @@ export interface Part {
   name: string;
   command: string;
   args: string[];
-  /** Added to its environment. Unlike an unknown flag, a variable does not stop an earlier build after a downgrade. */
+  /**
+   * Extra environment variables. Prefer these to new flags: after a downgrade, an older build ignores unknown
+   * variables but exits on unknown flags.
+   */
   env?: Record<string, string>;
-  /** Absent: it writes where its supervisor does. */
+  /** The component's log file. If unset, the component inherits the supervisor's output. */
   logFile?: string;
-  /** Where the API server is, for parts that read it from their kubeconfig. */
+  /**
+   * The API server's port, for components that read it from their kubeconfig. A change makes the supervisor
+   * restart the component.
+   */
   apiPort?: number;
 }
 
-/** Where things are that the parts are made of. */
+/** The paths of the Gantry installation that components run from. */
 export interface Installation {
-  /** The node binary. */
+  /** The path of the Node.js binary. */
   node: string;
-  /** The built tree (dist/). */
+  /** The path of the build output (dist/). */
   dist: string;
 }
 
 export interface Program {
   name: string;
-  /** Below dist/. */
+  /** The entry script's path, relative to dist/. */
   entry: string;
   args: readonly string[];
   env?: Record<string, string>;
@@ -38,7 +44,8 @@ export function processOf(
     name,
     command: node,
     args: [
-      // An agent forks for every tool it runs, which costs by the memory it has touched.
+      // Keep the young generation small for the node agent. It forks for every tool it runs, and the cost of
+      // a fork grows with the memory in use.
       `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
       `--max-old-space-size=${memoryMb}`,
       join(dist, entry),
@@ -48,11 +55,14 @@ export function processOf(
   };
 }
 
-/** What the supervisor of parts, and who waits for them, have to know. */
+/** The paths used by the supervisor and by commands that wait for its components. */
 export interface SupervisedHome {
-  /** Of the cluster. */
+  /** The cluster name. */
   name: string;
-  /** There as long as the cluster is to run here. */
+  /**
+   * The path of cluster.json or machine.json. The file exists for as long as the cluster should run on this
+   * machine.
+   */
   recordFile: string;
   partsFile: string;
   logs: string;

@@ -1,4 +1,4 @@
-/** Waiting for parts to be of use, and saying what is wrong when they are not. */
+/** Waits for components to become ready, and explains the failure if they do not. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { isAlive } from './host/process-identity.ts';
 import type { SupervisedHome } from './part.ts';
 import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
 
-/** Of the log of a part that failed. */
+/** The number of log lines to show for a failed component. */
 const shownLines = 12;
 const shownCharacters = 300;
 
@@ -22,7 +22,10 @@ export interface Waiting {
   timeoutMs: number;
 }
 
-/** A part that did not come up: what `up` shows, with the end of its log. */
+/**
+ * The error for a component that failed to start. It carries the last lines of the component's log for the
+ * command to print.
+ */
 export class PartFailure extends ApiError {
   readonly part: string;
   readonly logTail: string;
@@ -49,19 +52,22 @@ export async function waitForApiServer(
     throw await failure(
       waiting.home,
       'apiserver',
-      `port ${apiPort} answers, but the listener is not this cluster's API server`,
+      `port ${apiPort} responds, but the listener is not this cluster's API server`,
     );
   }
 }
 
-/** What is known of the one agent that `gantry server` or `gantry join` waits for. */
+/** The expected state of the node agent that `gantry server` or `gantry join` waits for. */
 export interface ExpectedAgent {
   address: string;
   /** The process that the supervisor is about to replace. */
   replaces: RunningPart | undefined;
 }
 
-/** A Node stays Ready for a while after its agent has ended, so only a status from the running agent counts. */
+/**
+ * Returns whether the node is Ready according to its current agent. A Node stays Ready for a while after its
+ * agent exits, so an older heartbeat does not count.
+ */
 export function isReadyNow(
   { status }: Pick<Node, 'status'>,
   agent: RunningPart | undefined,
@@ -73,7 +79,7 @@ export function isReadyNow(
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
-  // Timestamps have whole seconds.
+  // Allow one second, because heartbeat timestamps are truncated to whole seconds.
   return Date.parse(ready.lastHeartbeatTime ?? '') + 1000 > (agent.startedAtMs ?? 0);
 }
 
@@ -85,7 +91,7 @@ export async function waitForNodes(
   const wanted = new Set(nodes);
   if (wanted.size === 0) return;
   const missing = async (): Promise<string | undefined> => {
-    // A node may only ask for itself.
+    // Select by name, because a node's credentials may only list its own Node.
     const own = wanted.size === 1 ? { fieldSelector: `metadata.name=${nodes[0]}` } : {};
     const { items } = await client.list<Node>(NodeResource, own);
     const { parts } = await readParts(waiting.home);
@@ -100,7 +106,7 @@ export async function waitForNodes(
   await waitFor('nodes', waiting, missing);
 }
 
-/** Until schedulers of Mesos find a leading master. */
+/** Waits until the Mesos master is the leader and reports healthy. */
 export async function waitForMesos({ mesosPort }: { mesosPort?: number }, waiting: Waiting): Promise<void> {
   if (mesosPort === undefined) return;
   await waitFor('mesos', waiting, async () => {
@@ -109,7 +115,7 @@ export async function waitForMesos({ mesosPort }: { mesosPort?: number }, waitin
   });
 }
 
-/** Waits until each job among `applied` (`job.gantry.dev/web`) is available or over. */
+/** Waits until each job in `applied` (such as `job.gantry.dev/web`) is Available, Complete or Failed. */
 export async function waitForJobs(
   client: Client,
   applied: readonly string[],
@@ -141,9 +147,10 @@ export async function waitForJobs(
   }
 }
 
-/** Throws ApiError Conflict when somebody has removed the cluster in the meantime. */
+/** Throws ApiError Conflict if the cluster was removed while the command was waiting. */
 function refuseRemoved({ name, recordFile }: SupervisedHome): void {
-  if (!existsSync(recordFile)) throw new ApiError('Conflict', `cluster ${name} has been removed meanwhile`);
+  if (!existsSync(recordFile))
+    throw new ApiError('Conflict', `cluster ${name} was removed while this command was waiting for it`);
 }
 
 function isSettled({ metadata, status }: Job): boolean {
@@ -151,7 +158,10 @@ function isSettled({ metadata, status }: Job): boolean {
   return ['Available', 'Complete', 'Failed'].some((type) => isConditionTrue(status.conditions, type));
 }
 
-/** Polls `check` until it names no part that is missing; a thrown error means `part` is. */
+/**
+ * Polls `check`, which returns the name of a component that is not ready, until it returns undefined. If
+ * `check` throws, `part` counts as not ready.
+ */
 export async function waitFor(
   part: string,
   { home, clock, timeoutMs }: Waiting,
@@ -174,11 +184,11 @@ export async function waitFor(
         `${late ?? part} did not become ready within ${timeoutMs / 1000} s: ${problem}`,
       );
     const dead = await deadPart(home, before);
-    if (dead) throw await failure(home, dead, `${dead} ends as soon as it is started`);
+    if (dead) throw await failure(home, dead, `${dead} exits as soon as it is started`);
   }
 }
 
-/** A part the supervisor had to start again more than twice since `before`. */
+/** Returns the name of a component that is down and has restarted more than twice since `before`. */
 async function deadPart(home: SupervisedHome, before: PartsRecord): Promise<string | undefined> {
   const { parts } = await readParts(home);
   return Object.entries(parts).find(
@@ -193,7 +203,10 @@ async function failure(home: SupervisedHome, part: string, message: string): Pro
   return new PartFailure(part, message, text === '' ? '' : `last lines of ${file}:\n${lines.join('\n')}`);
 }
 
-/** Of a line of JSON what a person wants to read; any other line as it is, within reason. */
+/**
+ * Reduces a JSON log line to its message and error. Other lines are kept as they are. Long lines are
+ * truncated.
+ */
 function readableLine(line: string): string {
   try {
     const {

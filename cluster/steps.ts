@@ -17,7 +17,10 @@ export class Steps {
     this.#startMs = clock.monotonicMs();
   }
 
-  /** Runs one step and gives its result; `body` may `note` words for the end of its line. */
+  /**
+   * Runs one step, prints its line, and returns its result. `body` can call `note` to append a detail to the
+   * line.
+   */
   async run<T>(title: string, body: (note: (text: string) => void) => Promise<T>): Promise<T> {
     const startMs = this.#clock.monotonicMs();
     const label = `[${++this.#number}/${this.#total}] ${title} `;

@@ -1,10 +1,10 @@
 /**
- * The supervisor: starts the parts of a cluster, and starts again what dies or is to run differently.
+ * The supervisor starts a cluster's components, and restarts any that exit or whose configuration changes.
  *
- * Parts are sessions of their own with their output in files, so they survive the supervisor; a new one
- * finds them in parts.json by pid and start time and goes on where the old one stopped.
+ * Each component runs in its own session and logs to a file, so it survives the supervisor. A new supervisor
+ * adopts the components listed in parts.json, identified by PID and start time.
  *
- * Invariant: a part that runs according to parts.json is never started a second time.
+ * Invariant: a component that parts.json lists as running is never started a second time.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
@@ -26,32 +26,37 @@ import {
 import type { Part, SupervisedHome } from './part.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
-  /** Of a command that somebody runs, which ends with it. */
+  /** Whether the supervisor runs inside a `--foreground` command, and exits with that command. */
   inForeground?: boolean;
 }
 
-/** parts.json */
+/** The contents of parts.json: the running supervisor and components. */
 export interface PartsRecord {
   supervisor?: SupervisorIdentity;
   parts: Record<string, RunningPart>;
 }
 
 export interface RunningPart extends ProcessIdentity {
-  /** How often it was started again. */
+  /** The number of times the component was restarted. */
   restarts: number;
-  /** Digest of the Part it was started as. */
+  /** A digest of the component's configuration at its start, used to detect changes. */
   startedAs: string;
-  /** Wall-clock time of its start. Supervisors of earlier versions do not record it. */
+  /**
+   * The wall-clock time at which the component started. Unset if an earlier version of the supervisor started
+   * it.
+   */
   startedAtMs?: number;
 }
 
 const checkEveryMs = 500;
 const restartBackoff = { baseMs: 200, maxMs: 10_000 };
-/** A part that ran this long starts its back-off anew. */
+/** A component's restart backoff resets after it has run for this long. */
 const healthyAfterMs = 10_000;
-/** A part that somebody has stopped is of no use to anybody; for so long, he may look at it. */
+/**
+ * A suspended (SIGSTOP) component is killed and restarted after this long. The delay leaves time to debug it.
+ */
 const frozenForMs = 60_000;
-/** For a part that is ended to run differently. */
+/** The grace period between SIGTERM and SIGKILL when a component is reconfigured or removed. */
 const graceMs = 5000;
 
 interface PartState {
@@ -59,10 +64,10 @@ interface PartState {
   running?: RunningPart;
   restarts: number;
   startedMs: number;
-  /** Deaths since it last ran for long. */
+  /** The number of consecutive exits since the component last ran for `healthyAfterMs`. */
   failures: number;
   retryAtMs: number;
-  /** Since when it is seen to be stopped. */
+  /** When the component was first observed to be suspended. */
   frozenSinceMs?: number | undefined;
 }
 
@@ -76,9 +81,9 @@ export class Supervisor {
   readonly #logger: Logger;
   readonly #self: SupervisorIdentity;
   readonly #states = new Map<string, PartState>();
-  /** No longer wanted, and not yet ended. */
+  /** Components that were removed from the configuration but not yet terminated. */
   #dropped: RunningPart[] = [];
-  /** parts.json is out of date, and stays so while the disk is full. */
+  /** Whether parts.json needs to be written. Stays true while writes fail, for example on a full disk. */
   #isUnsaved = false;
   readonly #loop: Loop;
   readonly #logs: Loop;
@@ -103,8 +108,8 @@ export class Supervisor {
   }
 
   /**
-   * Takes on these parts (adopting those that run) and keeps them running until `stop`. Who finds it written down
-   * finds its parts there too.
+   * Starts the components, adopting those that already run, and keeps them running until `stop`. The
+   * supervisor appears in parts.json only together with its components.
    */
   async start(parts: readonly Part[]): Promise<void> {
     const known = await readParts(this.#home);
@@ -116,8 +121,8 @@ export class Supervisor {
   }
 
   /**
-   * Replaces the set of parts. Those that run and are to run differently are started again; those that are no
-   * longer in it are ended. What failed is tried at once: its cause may be gone.
+   * Replaces the set of components. Changed components are restarted, and removed ones are terminated. Failed
+   * components are retried immediately, because the change may have fixed the cause.
    */
   setParts(parts: readonly Part[], running: Record<string, RunningPart> = {}): void {
     for (const part of parts) {
@@ -135,12 +140,12 @@ export class Supervisor {
     this.#loop.wake();
   }
 
-  /** Undefined while the part does not run. */
+  /** Returns a component's PID, or undefined if it is not running. */
   pidOf(part: string): number | undefined {
     return this.#states.get(part)?.running?.pid;
   }
 
-  /** Stops watching. The parts go on. */
+  /** Stops supervising. The components keep running. */
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#logs.stop()]);
   }
@@ -157,7 +162,7 @@ export class Supervisor {
   }
 
   async #check(): Promise<number> {
-    // Not at the top of the file: CLI commands import it only to read parts.json.
+    // Import lazily, because CLI commands load this module only to read parts.json.
     const { execa } = await import('execa');
     const dropped = this.#dropped;
     this.#dropped = [];
@@ -182,7 +187,10 @@ export class Supervisor {
 
   async #endChanged({ part, running }: PartState): Promise<void> {
     if (!running || running.startedAs === digestOf(part)) return;
-    this.#logger.info({ part: part.name, pid: running.pid }, 'part is to run differently: ending it');
+    this.#logger.info(
+      { part: part.name, pid: running.pid },
+      'component configuration changed; terminating it',
+    );
     await terminate(running, graceMs, this.#clock);
   }
 
@@ -190,7 +198,10 @@ export class Supervisor {
     const { part, running } = state;
     state.frozenSinceMs = running && isFrozen(running) ? (state.frozenSinceMs ?? nowMs) : undefined;
     if (!running || state.frozenSinceMs === undefined || nowMs - state.frozenSinceMs < frozenForMs) return;
-    this.#logger.warn({ part: part.name, pid: running.pid }, 'part is frozen: killing it');
+    this.#logger.warn(
+      { part: part.name, pid: running.pid },
+      'component has been suspended for too long; killing it',
+    );
     signal(running, 'SIGKILL');
   }
 
@@ -198,12 +209,12 @@ export class Supervisor {
     const { part, running } = state;
     state.failures = nowMs - state.startedMs > healthyAfterMs ? 1 : state.failures + 1;
     state.retryAtMs = nowMs + (state.failures === 1 ? 0 : backoffMs(restartBackoff, state.failures - 1));
-    this.#logger.warn({ part: part.name, pid: running?.pid, failures: state.failures }, 'part died');
+    this.#logger.warn({ part: part.name, pid: running?.pid, failures: state.failures }, 'component exited');
     state.restarts++;
     delete state.running;
   }
 
-  /** True when there is something new to write down. */
+  /** Starts a component. Returns true if it started, in which case parts.json must be updated. */
   #launch(state: PartState, nowMs: number, execa: ExecaMethod): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');
@@ -219,7 +230,7 @@ export class Supervisor {
       });
       if (child.pid === undefined)
         void child.then(({ cause }) =>
-          this.#logger.error({ part: part.name, err: cause }, 'part cannot be started'),
+          this.#logger.error({ part: part.name, err: cause }, 'cannot start component'),
         );
       child.on('exit', () => this.#loop.wake());
       child.unref();
@@ -231,7 +242,7 @@ export class Supervisor {
         return false;
       }
       state.running = { ...identity, restarts: state.restarts, startedAs: digestOf(part), startedAtMs };
-      this.#logger.info({ part: part.name, pid: identity.pid }, 'part started');
+      this.#logger.info({ part: part.name, pid: identity.pid }, 'component started');
       return true;
     } finally {
       if (typeof log === 'number') closeSync(log);
@@ -250,7 +261,9 @@ function digestOf(part: Part): string {
   return createHash('sha256').update(JSON.stringify(part)).digest('hex');
 }
 
-/** Parts get what they need of the environment, and nothing that changes how node runs. */
+/**
+ * Returns a minimal environment for components, so that variables such as NODE_OPTIONS cannot affect them.
+ */
 function partEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const path = `${from['PATH'] ?? ''}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
   return { PATH: path, HOME: from['HOME'], LANG: 'C.UTF-8' };

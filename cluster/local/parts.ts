@@ -1,4 +1,4 @@
-/** The processes of a cluster: what each is started with. Pure: record in, command lines out. */
+/** Builds the command lines of a local cluster's components from its ClusterRecord. Pure functions. */
 
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
@@ -16,7 +16,7 @@ import {
 import { balancerAddresses, namespacePath } from './network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
 
-/** All parts, in the order they are started; `down` ends them in the opposite order. */
+/** Returns all components in start order. `gantry down` stops them in reverse order. */
 export function partsOf(home: ClusterHome, record: ClusterRecord, installation: Installation): Part[] {
   const part = (name: string, entry: string, args: string[], memoryMb: number): Part => ({
     ...processOf(installation, { name, entry, args, memoryMb }),
@@ -60,7 +60,7 @@ export function partsOf(home: ClusterHome, record: ClusterRecord, installation: 
   ];
 }
 
-/** With the rights of who started the cluster. */
+/** Returns the Mesos master's arguments. It runs with the administrator's kubeconfig. */
 function mesosArgs(home: ClusterHome, port: number): string[] {
   return [
     ...['--kubeconfig', home.kubeconfigFile],
@@ -77,7 +77,8 @@ function controllersArgs(home: ClusterHome, { controllers = '*', bridge }: Clust
     ...['--machine-providers', home.machineProviders],
     ...['--dns-programs', home.dnsPrograms],
     ...['--cluster-cidr', [taskRange, (bridge && ipv6TaskRange(bridge)) ?? []].flat().join(',')],
-    // Who tries out alarms listens on this very machine, or in a task.
+    // Allow alert webhooks to loopback and the bridge subnet, because users who try out alerts run the
+    // receiver on this host or in a task.
     ...['--notify-addresses', ['127.0.0.0/8', '::1', ...(bridge ? [`${bridge.subnet}.0/24`] : [])].join(',')],
     ...(bridge ? ['--load-balancer-addresses', balancerAddresses(bridge)] : []),
     ...(controllers === '*' ? [] : ['--controllers', controllers]),
@@ -89,7 +90,8 @@ function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
 }
 
 function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Part {
-  // Members dial each other at the URLs in their data, whatever the flags say. A single member dials no peer.
+  // Members dial each other at the URLs stored in their data, regardless of the flags, so older multi-member
+  // clusters keep using http. A single member has no peers to dial.
   const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
   const peerUrl = ({ peerPort }: EtcdMember): string => `${peerScheme}://127.0.0.1:${peerPort}`;
   const clientUrl = `https://127.0.0.1:${member.clientPort}`;
@@ -124,7 +126,7 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
     ...record.etcd.slice(0, 1).flatMap((member) => ['--etcd-data-dir', etcdDirectory(home, member)]),
     ...record.apiAddresses.flatMap((address) => ['--bind', address]),
     ...['--port', String(record.apiPort)],
-    // The nodes' way in, as in their kubeconfigs.
+    // Advertise the address that nodes use, which is also the one in their kubeconfigs.
     ...['--advertise-address', record.apiAddresses.at(-1) ?? '127.0.0.1'],
     ...(serviceRanges.length > 0 ? ['--service-cidr', serviceRanges.join(',')] : []),
     ...['--pki-dir', home.pki],
@@ -134,8 +136,9 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
 }
 
 /**
- * The identity stays the same over restarts, so that a new process leads at once instead of waiting for the
- * lease of the one before. The supervisor starts it only when that is dead.
+ * Returns the arguments of a leader-elected component. The identity is stable across restarts, so a new
+ * process takes over immediately instead of waiting for the old lease to expire. This is safe because the
+ * supervisor starts it only after the old process has exited.
  */
 function electedArgs(home: ClusterHome, name: string): string[] {
   return ['--kubeconfig', kubeconfigOf(home, name), '--identity', `${name}-of-${home.name}`];
@@ -150,7 +153,10 @@ function schedulerArgs(
   return [...electedArgs(home, 'scheduler'), ...metrics, ...(profile ? ['--profile', profile] : [])];
 }
 
-/** Of links and disks that are the same for all nodes of a local cluster: enough to try what it is to ask for some. */
+/**
+ * The nominal bandwidth that each local node advertises. The nodes share one host, so the values only serve
+ * to try out bandwidth requests.
+ */
 const nominalBandwidth = { network: '10G', disk: '1G' };
 
 export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRecord): string[] {
@@ -165,14 +171,16 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--address', bothOf(node.address, node.secondAddress)],
     ...['--port', String(node.port)],
     ...['--cell', home.name],
-    // Only a node with an address of its own can have a DNS server there; rules belong into its own namespace.
+    // Disable DNS and the service proxy on a node without its own network namespace: the DNS server needs its
+    // own address, and proxy rules must not be installed on the host.
     ...(node.networkNamespace === undefined ? ['--dns-port', '0', '--service-proxy', 'none'] : []),
     ...(node.taskCidr === undefined ? [] : ['--task-cidr', bothOf(node.taskCidr, node.secondTaskCidr)]),
     ...['--pki-dir', nodePki(home, node.name)],
     ...['--driver', record.driver],
     '--shared-machine',
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
-    // All its nodes are alike: a taint would keep tasks from the only ones there are.
+    // Do not taint nodes that cannot run containers. All local nodes are identical, so the taint would leave
+    // tasks with no node.
     '--plain-for-all',
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),
@@ -188,7 +196,10 @@ export const clusterCgroup = (home: ClusterHome): string => `/gantry/${home.mach
 export const nodeCgroup = (home: ClusterHome, { name }: NodeRecord): string =>
   `${clusterCgroup(home)}/${name}`;
 
-/** `nsenter` becomes the agent (same pid). `ip netns exec` would hide the cgroup mounts from runc. */
+/**
+ * Wraps a component's command so that it runs in the node's network namespace. `nsenter` execs the agent,
+ * which keeps the PID. `ip netns exec` would hide the cgroup mounts from runc.
+ */
 function inNamespace({ networkNamespace }: NodeRecord, part: Part): Part {
   if (networkNamespace === undefined) return part;
   return {

@@ -1,6 +1,6 @@
 /**
- * What a cluster is to look like: options and what is remembered in, ClusterRecord out. What a cluster
- * already has (ports, addresses, members) is kept, so that `up` can be repeated.
+ * Computes a local cluster's ClusterRecord from the `gantry up` flags and the saved record. Existing ports,
+ * addresses and etcd members are preserved, so `gantry up` is idempotent.
  */
 
 import { statSync } from 'node:fs';
@@ -40,7 +40,7 @@ export interface Plan {
   /** Whether nodes can have network namespaces of their own. */
   namespaces: boolean;
   driver: Driver;
-  /** Whether the port is the part's own, or is kept for it. */
+  /** Returns whether the named component already uses the port or has it reserved. */
   hasPort: (part: string, port: number) => Promise<boolean>;
   ports: ReservedPorts;
 }
@@ -80,13 +80,16 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     ...(simulated > 0 ? { simulated } : {}),
     ...(mesosPort === undefined ? {} : { mesosPort }),
   };
-  // What agents would refuse is refused before anything changes.
+  // Validate the agent and API server flags before changing anything.
   for (const node of nodes) parseFlags(agentArgs(home, record, node));
   await checkApiServerSettings(record);
   return record;
 }
 
-/** Files by their whole path: the scheduler is started elsewhere. */
+/**
+ * Parses `--scheduler NAME=PROFILE` flags. Profile files get absolute paths, because the scheduler runs in
+ * another working directory.
+ */
 async function schedulersOf(flags: readonly string[]): Promise<Record<string, string>> {
   const schedulers: Record<string, string> = {};
   for (const flag of flags) {
@@ -100,21 +103,29 @@ async function schedulersOf(flags: readonly string[]): Promise<Record<string, st
   return schedulers;
 }
 
-/** Looked at here, as the part that gets it would only end. */
+/**
+ * Validates the `--controllers` list here, because the controllers process would just exit on an invalid
+ * name.
+ */
 async function controllersOf(list: string): Promise<string> {
   if (list !== '*') chosen(list, (await import('../../controllers/run-controllers.ts')).controllerNames);
   return list;
 }
 
-/** By its whole path: agents are started elsewhere. */
+/**
+ * Validates a `--mount` flag and makes its path absolute, because agents run in another working directory.
+ */
 function mountOf(flag: string): string {
   const [, directory = flag, access = ''] = /^(.*?)(:rw|:ro)?$/.exec(flag) ?? [];
   const path = resolve(directory);
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return `${path}${access}`;
-  throw new ApiError('BadRequest', `--mount ${flag}: ${path} is no directory; the form is DIR or DIR:rw`);
+  throw new ApiError('BadRequest', `--mount ${flag}: ${path} is not a directory; use DIR or DIR:rw`);
 }
 
-/** Real nodes. Who asks for simulated ones wants no others, unless they say so. */
+/**
+ * Returns the number of real (not simulated) nodes. For a new cluster, it defaults to 3, or to 0 with
+ * `--sim`.
+ */
 export function nodeCountOf(options: UpOptions, known: ClusterRecord | undefined): number {
   return wholeNumber(
     '--nodes',
@@ -124,7 +135,10 @@ export function nodeCountOf(options: UpOptions, known: ClusterRecord | undefined
   );
 }
 
-/** What a cluster cannot change while it exists is refused, never ignored. */
+/**
+ * Throws ApiError Conflict if the flags change a setting that is fixed for an existing cluster, instead of
+ * ignoring the flag.
+ */
 function refuseChange(
   { home, options, driver }: Plan,
   known: ClusterRecord,
@@ -134,17 +148,19 @@ function refuseChange(
   const wantsDriver = known.nodes.length > 0 && (options.driver ?? 'auto') !== 'auto';
   const { length: ownCount } = ownNodes(known);
   const fixed = [
-    nodeCount < ownCount && `has ${ownCount} nodes, of which 'up' removes none`,
+    nodeCount < ownCount && `has ${ownCount} nodes, and 'gantry up' cannot remove nodes`,
     simulated < (known.simulated ?? 0) &&
-      `has ${known.simulated} simulated nodes, of which 'up' removes none`,
-    wantsDriver && driver !== known.driver && `has the driver ${known.driver}`,
-    members > 0 && memberCount(options, members) !== members && `has ${members} members of etcd`,
+      `has ${known.simulated} simulated nodes, and 'gantry up' cannot remove nodes`,
+    wantsDriver && driver !== known.driver && `uses the driver ${known.driver}, which cannot be changed`,
+    members > 0 &&
+      memberCount(options, members) !== members &&
+      `has ${members} etcd members, which cannot be changed`,
   ].find(Boolean);
   if (fixed) throw new ApiError('Conflict', `cluster ${home.name} ${fixed}; ${wayOut(home)}`);
 }
 
 const wayOut = ({ name }: ClusterHome): string =>
-  `'gantry down --name ${name}' first, or choose another --name`;
+  `run 'gantry down --name ${name}' first, or choose another --name`;
 
 function planStore(
   home: ClusterHome,
@@ -186,11 +202,14 @@ async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<nu
   );
 }
 
-/** Undefined: none is served. Schedulers are told the port, so it stays the same from one `up` to the next. */
+/**
+ * Returns the Mesos master's port, or undefined if Mesos is disabled. The port stays the same across `gantry
+ * up` runs, because frameworks are configured with it.
+ */
 async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<number | undefined> {
   const { mesos } = options;
   if (!mesos && known?.mesosPort === undefined) return undefined;
-  // 0 is any that is free, as everywhere: but schedulers have to be told which.
+  // Port 0 means any free port. Choose the port here, because frameworks need to know it.
   const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
   const port = wholeNumber('--mesos', given, known?.mesosPort ?? defaultMesosPort, 65535);
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
@@ -204,7 +223,7 @@ async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number>
   return (await hasPort('scheduler', port)) ? port : ports.reserve(port);
 }
 
-/** Which index a node has decides its addresses. */
+/** Returns the record of a new node. Its addresses are derived from `index`. */
 export async function planNode(
   { home, ports, bridge }: Pick<Plan, 'home' | 'ports'> & { bridge: Bridge | undefined },
   index: number,

@@ -1,7 +1,7 @@
 /**
- * The routes of a local cluster: out of each node's network, to the tasks of the other nodes, and from this machine to the
- * addresses of services. The kernel drops a route with the link it goes over, and nobody else would make it again: the
- * supervisor looks after them.
+ * Maintains a local cluster's routes: each node's default route, routes to the tasks of other nodes, and the
+ * host's route to the Service CIDR. The kernel deletes a route when its interface goes down, so the
+ * supervisor restores missing routes.
  */
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -17,22 +17,22 @@ import { type Bridge, ipBatch } from './network.ts';
 type Networks = Pick<ClusterRecord, 'bridge' | 'nodes' | 'serviceRange' | 'agentFlags'>;
 
 interface RouteTable {
-  /** Whose routes they are; absent: this machine's. */
+  /** The node that this routing table belongs to. Unset for the host's table. */
   node?: { name: string; namespace: string };
-  /** By destination: the gateway. */
+  /** Maps each destination to its gateway. */
   gateways: Readonly<Record<string, string>>;
 }
 
 const checkEveryMs = 5_000;
 
-/** Of the tasks of all nodes of a local cluster. */
+/** The IPv4 range from which each node of a local cluster gets its task CIDR. */
 export const taskRange = '10.88.0.0/16';
 
 export function taskRangeOf(nodeIndex: number): string {
   return `10.88.${nodeIndex}.0/24`;
 }
 
-/** The same for their IPv6 addresses. */
+/** Returns the IPv6 range for the tasks of all nodes, or undefined if the cluster has no IPv6. */
 export function ipv6TaskRange({ prefix }: Bridge): string | undefined {
   return prefix && `${prefix}:100::/56`;
 }
@@ -41,7 +41,7 @@ export function ipv6TaskRangeOf({ prefix }: Bridge, nodeIndex: number): string |
   return prefix && `${prefix}:${(0x100 + nodeIndex).toString(16)}::/64`;
 }
 
-/** Of services: one, or also one of IPv6. */
+/** Returns the cluster's Service CIDRs: IPv4, plus IPv6 if enabled. */
 export function serviceRangesOf({
   bridge,
   serviceRange,
@@ -50,11 +50,17 @@ export function serviceRangesOf({
   return [...(ipv4 ? [ipv4] : []), ...(bridge?.prefix ? [`${bridge.prefix}:ffff::/112`] : [])];
 }
 
-/** Ranges for services are taken from here: no Kubernetes has its own there by default. */
+/**
+ * The pool from which Service CIDRs are allocated. It avoids the default Service CIDRs of Kubernetes
+ * distributions.
+ */
 const servicePool = parseRange('10.112.0.0/12');
 const serviceBits = 18;
 
-/** One that no route of this machine covers; the same cluster tries the same one first. */
+/**
+ * Chooses a Service CIDR for which the host has no route. The search starts at a range derived from the
+ * cluster's name, so the choice is usually stable.
+ */
 export async function chooseServiceRange(machineName: string): Promise<string | undefined> {
   const taken = new Set(await destinationsOf('self'));
   const size = 1n << BigInt(32 - serviceBits);
@@ -66,11 +72,12 @@ export async function chooseServiceRange(machineName: string): Promise<string | 
   return ranges.find((range) => !taken.has(range));
 }
 
-/** What should be there. */
+/** Returns the desired routing tables of the nodes and the host. */
 export function routeTables(networks: Networks): RouteTable[] {
   const { bridge, nodes, serviceRange, agentFlags = [] } = networks;
   if (!bridge) return [];
-  // Where agents were told of other ranges, they know the ways to them, and these here would lead elsewhere.
+  // If the user overrides `task-cidr`, the agents set up their own task routes, and routes to the default
+  // ranges would be wrong.
   const hasOwnRanges = !agentFlags.some((flag) => flag.startsWith('task-cidr'));
   const routed = nodes.flatMap(({ networkNamespace: namespace, ...node }) =>
     namespace === undefined ? [] : [{ ...node, namespace }],
@@ -96,7 +103,7 @@ export function routeTables(networks: Networks): RouteTable[] {
   return toServices.length > 0 ? [...tables, { gateways: Object.fromEntries(toServices) }] : tables;
 }
 
-/** Repeatable. */
+/** Adds or replaces all of the cluster's routes. Idempotent. */
 export async function ensureRoutes(networks: Networks): Promise<void> {
   for (const table of routeTables(networks)) await putRoutes(table);
 }
@@ -106,7 +113,10 @@ async function putRoutes({ node, gateways }: RouteTable): Promise<void> {
   await ipBatch(node ? ['-n', node.namespace] : [], lines.join(''));
 }
 
-/** `pidOf` a node's agent, whose network is the node's; undefined while none runs. */
+/**
+ * Returns a loop that restores missing routes. `pidOf` returns the PID of a node's agent (undefined if it is
+ * not running), through which the node's routing table is read.
+ */
 export function keepRoutes(
   networks: () => Promise<Networks | undefined>,
   pidOf: (node: string) => number | undefined,
@@ -117,12 +127,12 @@ export function keepRoutes(
     for (const table of record ? routeTables(record) : []) {
       const pid = table.node ? pidOf(table.node.name) : 'self';
       const present = pid === undefined ? [] : await destinationsOf(pid);
-      // Without its link there is nothing to go over.
+      // Routes cannot be added while the interface to the bridge is down.
       const hasLink = present.includes(`${record?.bridge?.subnet}.0/24`);
       const missing = Object.keys(table.gateways).filter((to) => !present.includes(to));
       if (!hasLink || missing.length === 0) continue;
       await putRoutes(table);
-      logger.info({ node: table.node?.name, missing }, 'routes were gone, and are back');
+      logger.info({ node: table.node?.name, missing }, 'restored missing routes');
     }
   };
   return new Loop({ name: 'keep routes', step, intervalMs: checkEveryMs, clock, logger });

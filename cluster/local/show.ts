@@ -1,4 +1,4 @@
-/** What `up -f` shows at the end: the jobs, their tasks, the nodes they are on, and what to type next. */
+/** Prints the summary at the end of `gantry up -f`: jobs, tasks, nodes, and suggested next commands. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -14,9 +14,9 @@ export async function showApplied(
   const { stdout } = await execa(process.execPath, [join(root, 'dist/cli/main.js'), ...args], {
     stderr: 'inherit',
   });
-  // `job.gantry.dev/web` as a person writes it.
+  // Shorten `job.gantry.dev/web` to `job/web`.
   const first = applied[0]?.replace('.gantry.dev/', '/') ?? 'nodes';
-  // In a checkout, the command is here and not on the PATH.
+  // In a source checkout, the launcher is in the current directory and not on the PATH.
   const gantry = existsSync('gantry') ? './gantry' : 'gantry';
   const next = [
     `${gantry} get tasks -w`,

@@ -1,6 +1,6 @@
 /**
- * `gantry status`: of a local cluster, which parts run under which pid, and where their logs are; of any cluster, how its
- * control plane is doing.
+ * Implements `gantry status`. For any cluster, it shows control plane health. For a local cluster, it also
+ * shows each component's PID and log file.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,14 +15,17 @@ import type { Output } from '../output.ts';
 import { readParts } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 
-/** For each of the few things that are asked. */
+/** The timeout for each API request. */
 const deadlineMs = 5000;
 
 export interface StatusContext {
   home: ClusterHome;
   clock: Clock;
   output: Output;
-  /** To the cluster of the kubeconfig's context, for when this machine has none of the name. */
+  /**
+   * Connects to the cluster of the current kubeconfig context. Used if no local cluster has the selected
+   * name.
+   */
   connect?: () => Promise<Client>;
 }
 
@@ -31,7 +34,7 @@ export async function status({ home, clock, output, connect }: StatusContext): P
   if (!record) {
     const client = await connect?.().catch(() => undefined);
     if (client) return (await showControlPlane(client, clock, output)) ? 0 : 1;
-    output.err(`error: ${await noSuchCluster(home)}; 'gantry up' starts one\n`);
+    output.err(`error: ${await noSuchCluster(home)}; run 'gantry up' to start one\n`);
     return 1;
   }
   const allRun = await showParts(home, record, output);
@@ -43,11 +46,11 @@ export async function status({ home, clock, output, connect }: StatusContext): P
   return isWell ? 0 : 1;
 }
 
-/** Gives whether all of them run. */
+/** Prints the table of components. Returns whether all of them and the supervisor are running. */
 async function showParts(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
   const { supervisor, parts } = await readParts(home);
   const rows = [
-    ['PART', 'STATUS', 'PID', 'RESTARTS', 'LOG'],
+    ['COMPONENT', 'STATUS', 'PID', 'RESTARTS', 'LOG'],
     [
       'supervisor',
       supervisor && isAlive(supervisor) ? 'Running' : 'Dead',
@@ -72,7 +75,6 @@ async function showParts(home: ClusterHome, record: ClusterRecord, output: Outpu
     output.out(
       `\nscheduler: http://127.0.0.1:${record.schedulerMetricsPort}/metrics, /decisions, /healthz\n`,
     );
-  if (record.mesosPort !== undefined)
-    output.out(`\nschedulers of Mesos: http://127.0.0.1:${record.mesosPort}\n`);
+  if (record.mesosPort !== undefined) output.out(`\nMesos master: http://127.0.0.1:${record.mesosPort}\n`);
   return Object.values(parts).every(isAlive) && supervisor !== undefined && isAlive(supervisor);
 }

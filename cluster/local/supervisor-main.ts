@@ -1,4 +1,7 @@
-/** Process entry of the supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reads cluster.json anew. */
+/**
+ * Entry point of a local cluster's supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reloads
+ * cluster.json.
+ */
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -16,7 +19,7 @@ const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.(
 const installation = { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) };
 const logger = processLogger('supervisor');
 const self = identify(process.pid);
-if (!self) throw new Error('this process cannot be identified');
+if (!self) throw new Error('cannot determine the start time of the supervisor process');
 
 async function currentParts(): Promise<Part[]> {
   const record = await readRecord(home);
@@ -44,7 +47,7 @@ process.on('SIGHUP', () => {
   currentParts().then(
     (parts) => supervisor.setParts(parts),
     (error: unknown) =>
-      logger.error({ err: error }, 'cluster.json cannot be read; going on with the parts known'),
+      logger.error({ err: error }, 'cannot read cluster.json; keeping the current components'),
   );
 });
 for (const signal of ['SIGTERM', 'SIGINT'] as const) {
@@ -56,7 +59,8 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   });
 }
 
-// Last: who reads in parts.json that it runs may send it signals.
+// Start only after the signal handlers are installed, because other processes may signal the supervisor once
+// it appears in parts.json.
 await supervisor.start(await currentParts());
 routes.start();
 ports.start();

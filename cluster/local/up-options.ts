@@ -3,31 +3,31 @@ import type { ApiServerOptions } from '../api-server-settings.ts';
 import type { Driver } from '../host/driver.ts';
 
 export interface UpOptions extends ApiServerOptions {
-  /** The user's file that the cluster's context goes into; default: where kubectl looks. */
+  /** The kubeconfig file to merge the cluster's context into. Defaults to the file that kubectl uses. */
   kubeconfig?: string;
   /** Manifests to apply once the cluster is up. */
   filename?: string[];
   name: string;
   nodes?: string;
-  /** How many simulated nodes; then there are no real ones, unless `nodes` says so. */
+  /** The number of simulated nodes. If set, `nodes` defaults to 0. */
   sim?: string;
-  /** True for one member, or the number of members. */
+  /** The number of etcd members to run. `true` means one member. */
   etcd?: boolean | string;
-  /** `etcd://host:port,…`: a cluster that exists. */
+  /** The URL of an existing etcd cluster: `etcd://host:port,…`. */
   store?: string;
-  /** How long to wait for nodes and for what was applied: 60s, 2m. */
+  /** How long to wait for the nodes and the applied jobs to become ready, such as `60s` or `2m`. */
   wait?: string;
   driver?: Driver;
   port?: string;
-  /** `name=profile`: schedulers beside the default one, or that one's profile. */
+  /** `name=profile` pairs. Each adds a scheduler, or sets the profile of the default scheduler. */
   scheduler?: string[];
-  /** For every node agent, without the dashes: `cpu-policy=static`. */
+  /** Extra flags for every node agent, without the leading dashes, such as `cpu-policy=static`. */
   agentFlag?: string[];
-  /** Which controllers run: `*,-deployment`. */
+  /** The controllers to run, such as `*,-deployment`. */
   controllers?: string;
-  /** `directory` or `directory:rw`: what tasks see of this machine. */
+  /** Host directories that tasks can access, as `directory` or `directory:rw`. */
   mount?: string[];
-  /** True for any free port, or the port where schedulers of Mesos are served. */
+  /** The port of the Mesos scheduler API. `true` picks a free port. */
   mesos?: boolean | string;
   /** Whether Prometheus and Alertmanager run as jobs. */
   monitoring?: boolean;

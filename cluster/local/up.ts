@@ -1,6 +1,6 @@
 /**
- * `gantry up`: from nothing, or from whatever is left of a cluster, to a running one. Every step can be
- * repeated; what already runs is left alone.
+ * Implements `gantry up`, which creates a local cluster or restarts the missing components of an existing
+ * one. Every step is idempotent, and running components are left alone.
  */
 import { openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -50,11 +50,14 @@ export interface UpContext {
   home: ClusterHome;
   clock: Clock;
   output: Output;
-  /** The checkout: dist/ and cluster/system-packages.sh are below it. */
+  /** The root of the Gantry installation, which contains dist/ and cluster/system-packages.sh. */
   root: string;
-  /** The user's kubeconfig to merge the context into; an absolute path, as it is remembered. */
+  /**
+   * The user's kubeconfig, into which the context is merged. The path is absolute because it is saved in
+   * cluster.json.
+   */
   kubeconfigFile: string;
-  /** Held until `up` ends: by then the parts listen on them. */
+  /** Port reservations, held until `gantry up` exits. By then the components listen on the ports. */
   ports: ReservedPorts;
 }
 
@@ -79,7 +82,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     await steps.run('network, supervisor', async (note) => {
       note(await ensureNetwork(planned));
       await startSupervisor(context);
-      // The API server starts meanwhile.
+      // Prepare the images while the API server is starting.
       if (machine.driver !== 'unconfined' || !(await rootlessProblem(home.directory)))
         await prepareImages(home);
     });
@@ -123,12 +126,12 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   client.close();
   output.out(`cluster ${home.name} is up after ${steps.elapsedSeconds} s\n${watched}`);
   if (record.mesosPort !== undefined)
-    output.out(`schedulers of Mesos find their master at http://127.0.0.1:${record.mesosPort}\n`);
+    output.out(`the Mesos master is at http://127.0.0.1:${record.mesosPort}\n`);
   if (applied) await showApplied(applied, context);
   return 0;
 }
 
-/** Gives their addresses, for the user. */
+/** Starts Prometheus and Alertmanager, and returns their URLs as text for the user. */
 async function startMonitoring(
   client: Client,
   record: ClusterRecord,
@@ -154,7 +157,7 @@ async function lookAtMachine(options: UpOptions, { home, root }: UpContext): Pro
   return examineMachine({ options, hasNodes, packagesScript });
 }
 
-/** Plans the cluster and writes the plan down, with the certificates it needs. */
+/** Plans the cluster, saves the plan to cluster.json, and issues the certificates. */
 async function prepare(
   options: UpOptions,
   { namespaces, driver }: Machine,
@@ -167,19 +170,22 @@ async function prepare(
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs };
   await refuseTakenNames(home, known, record);
-  // Only now: a plan that is refused leaves nothing behind.
+  // Create the directory only after validation, so that a rejected plan leaves nothing behind.
   await createHome(home);
-  // First of all files: `down` removes what has a record.
+  // Write cluster.json first, because `gantry down` only cleans up clusters that have this file.
   await writeJson(home.recordFile, record);
   await ensureCertificates(home, record);
   await installProvider(home, root);
   return record;
 }
 
-/** Gives every node its own network, where the machine allows it; says which. */
+/**
+ * Creates the bridge and each node's network namespace, if the host allows it. Returns a description of the
+ * network for the user.
+ */
 async function ensureNetwork(record: ClusterRecord): Promise<string> {
   const { bridge, nodes } = record;
-  if (!bridge) return 'of this machine';
+  if (!bridge) return 'host network';
   await ensureBridge(bridge);
   await Promise.all(
     nodes.map(
@@ -191,7 +197,7 @@ async function ensureNetwork(record: ClusterRecord): Promise<string> {
   return `${bridge.subnet}.0/24 on ${bridge.device}`;
 }
 
-/** Starts the supervisor, or tells the one that runs to read cluster.json anew. */
+/** Starts the supervisor, or signals the running supervisor to reload cluster.json. */
 async function startSupervisor({ home, root, clock }: UpContext): Promise<void> {
   const { supervisor } = await readParts(home);
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
@@ -212,13 +218,16 @@ async function startSupervisor({ home, root, clock }: UpContext): Promise<void> 
     await sleep(clock, 10);
 }
 
-/** So that kubectl works at once; `down` takes it out again. */
+/**
+ * Merges the cluster's context into the user's kubeconfig, so that kubectl works immediately. `gantry down`
+ * removes the context.
+ */
 async function mergeIntoUsers({ home, kubeconfigFile }: UpContext): Promise<string> {
   await mergeContext(kubeconfigFile, home.contextName, await loadClusterConfig([home.kubeconfigFile]));
   return `kubectl now uses context ${home.contextName}, in ${kubeconfigFile}`;
 }
 
-/** Applies the files through the CLI, as the user would; gives the names of what was applied. */
+/** Runs `gantry apply` on the files, and returns the names of the applied objects. */
 async function applyFiles(files: string[], { home, root }: UpContext): Promise<string[]> {
   const sources = files.flatMap((file) => ['-f', file]);
   const { exitCode, stdout } = await execa(
@@ -226,7 +235,7 @@ async function applyFiles(files: string[], { home, root }: UpContext): Promise<s
     [join(root, 'dist/cli/main.js'), '--kubeconfig', home.kubeconfigFile, 'apply', ...sources, '-o', 'name'],
     { stderr: 'inherit', reject: false },
   );
-  // The CLI has said what is wrong, with file and line.
+  // `gantry apply` has already printed the error, with file and line.
   if (exitCode !== 0)
     throw new ApiError(
       'BadRequest',

@@ -1,7 +1,6 @@
 /**
- * A whole API server in this process: the production code on the memory store and a virtual clock,
- * reached without sockets or TLS. Controllers, the scheduler and node agents under test talk to it
- * through the same HttpClient as in production.
+ * Runs the production API server in this process, on an in-memory store and a virtual clock, without sockets
+ * or TLS. Controllers, the scheduler and node agents under test use the same HttpClient as in production.
  *
  *   const cluster = await testCluster();
  *   await cluster.client.create(Job, draft);
@@ -35,7 +34,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { readAll } from '../../lib/read-all.ts';
 
-/** With the server's inside, for our own tests. */
+/** Extends the public TestCluster with the API server's internals, for Gantry's own tests. */
 export interface TestCluster extends PublicTestCluster {
   store: Store;
   server: ApiServer;
@@ -43,7 +42,7 @@ export interface TestCluster extends PublicTestCluster {
 
 export interface TestClusterOptions extends PublicTestClusterOptions {
   nodeClient?: NodeClient;
-  /** Default: a memory store on the same clock; the caller closes one it brings. */
+  /** Defaults to an in-memory store on the same clock. A caller that passes its own store must close it. */
   store?: Store;
   secretKeys?: KeyRing;
 }
@@ -53,7 +52,8 @@ export const adminUser: User = { name: 'gantry-admin', groups: ['system:masters'
 
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { clock = new VirtualClock(), seed = 1, logger = silentLogger } = options;
-  // Whoever brings a store may have a further server on it.
+  // Do not create Secret encryption keys for a store passed by the caller, because another API server may
+  // share that store.
   const secretKeys = options.secretKeys ?? (options.store ? undefined : new KeyRing({ clock }));
   const store = options.store ?? openMemoryStore({ clock, logger });
   const random = seededRandom(seed);
@@ -92,7 +92,7 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
   };
 }
 
-/** Awaits something that itself waits on the virtual clock. */
+/** Awaits a promise that depends on the virtual clock, advancing the clock until the promise settles. */
 export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
   let over = false;
   const ended = work.finally(() => {
@@ -103,9 +103,12 @@ export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise
   return ended;
 }
 
-/** Every request here brings its user; nothing is left to authenticate. */
+/**
+ * Rejects all authentication attempts. In-process requests already carry their user, so this should never be
+ * called.
+ */
 function refuse(): never {
-  throw new ApiError('Unauthorized', 'requests inside the process name their user');
+  throw new ApiError('Unauthorized', 'in-process requests must specify their user');
 }
 
 class InProcessTransport implements Transport {

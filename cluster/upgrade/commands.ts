@@ -1,4 +1,6 @@
-/** `gantry upgrade` as a function of its flags: what it needs of this machine is found out here. */
+/**
+ * Entry point of `gantry upgrade`. Builds the UpgradeContext from the flags and this machine's installation.
+ */
 import { packageRoot } from '../host/package-root.ts';
 import { homeOfFlags } from '../install/machine-home.ts';
 import type { UpgradeFlags } from './upgrade-cluster.ts';

@@ -1,4 +1,7 @@
-/** Process entry: `main.js <config> <data> <run> <release>` moves this machine to a build, and writes down how that went. */
+/**
+ * Entry point of the per-machine upgrade process: `main.js <config dir> <data dir> <run dir> <release>`.
+ * Switches this machine to the release and records the outcome.
+ */
 
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';

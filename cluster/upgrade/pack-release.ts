@@ -1,18 +1,23 @@
-/** What of a build runs, as one archive: dist/ without what earlier builds left, and the packages that it needs. */
+/**
+ * Packs a build into one archive: dist/ (without files left by earlier builds) and its runtime dependencies.
+ */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 
-/** Packages by name: the directory whose node_modules has them. */
+/** Maps each package name to the directory whose node_modules contains the package. */
 type Places = Map<string, string>;
 
-/** Throws ApiError BadRequest when a package is missing. */
+/**
+ * Writes the release archive of `directory` to `file`. Throws ApiError BadRequest if a dependency is missing.
+ */
 export async function packRelease(directory: string, file: string): Promise<void> {
   const places: Places = new Map();
   await findPackages(directory, places);
-  // Of this checkout alone: processes that run since an earlier build load them.
+  // This file lists chunks from earlier builds. They are kept in the checkout only for processes that are
+  // still running those builds.
   const leftovers = join(directory, 'dist/chunks/.npmignore');
   const packages = [...places].flatMap(([name, at]) => ['-C', at, join('node_modules', name)]);
   const { exitCode, stderr } = await execa(
@@ -28,7 +33,10 @@ export async function packRelease(directory: string, file: string): Promise<void
   if (exitCode !== 0) throw new ApiError('BadRequest', `${directory} cannot be packed: ${stderr.trim()}`);
 }
 
-/** What the package in `directory` needs to run, and what that needs. Its own node_modules go with a package. */
+/**
+ * Adds the transitive runtime dependencies of the package in `directory` to `places`. Nested node_modules are
+ * packed with their parent, so they are not listed.
+ */
 async function findPackages(directory: string, places: Places): Promise<void> {
   const { dependencies = {} } = JSON.parse(await readFile(join(directory, 'package.json'), 'utf8')) as {
     dependencies?: Record<string, string>;
@@ -43,7 +51,7 @@ async function findPackages(directory: string, places: Places): Promise<void> {
   }
 }
 
-/** As Node looks for it: from the inside out. */
+/** Returns the nearest ancestor directory whose node_modules contains the package, as Node.js resolves it. */
 function placeOf(name: string, from: string): string | undefined {
   for (let at = from; ; at = dirname(at)) {
     if (existsSync(join(at, 'node_modules', name, 'package.json'))) return at;

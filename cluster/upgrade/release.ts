@@ -1,5 +1,6 @@
 /**
- * A build of Gantry that a cluster is to run: from a checkout, an installed package, or an archive of one, as people have it.
+ * Prepares the Gantry build that a cluster is upgraded to, from a source checkout, an installed package, or
+ * an archive of either.
  */
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
@@ -10,13 +11,16 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { Output } from '../output.ts';
 
 export interface Release {
-  /** With dist/ and what that needs. */
+  /** The directory that contains dist/ and its dependencies. */
   directory: string;
-  /** `0.1.0+1a2b3c4` */
+  /** The version, such as `0.1.0+1a2b3c4`. */
   version: string;
 }
 
-/** `path`: a directory or an archive. `body` gets it built; what was unpacked goes afterwards. Throws ApiError BadRequest. */
+/**
+ * Builds the release at `path` (a directory or an archive) and calls `body` with it. Unpacked files are
+ * deleted afterwards. Throws ApiError BadRequest for an unusable release.
+ */
 export async function withRelease<T>(
   path: string,
   output: Pick<Output, 'err'>,
@@ -30,7 +34,8 @@ export async function withRelease<T>(
     const { exitCode, stderr } = await execa('tar', ['-xf', path, '-C', scratch, '--no-same-owner'], {
       reject: false,
     });
-    if (exitCode !== 0) throw new ApiError('BadRequest', `--to ${path} is no archive: ${stderr.trim()}`);
+    if (exitCode !== 0)
+      throw new ApiError('BadRequest', `--to ${path} is not a valid archive: ${stderr.trim()}`);
     const names = await readdir(scratch);
     const directory = names.length === 1 ? join(scratch, names[0]!) : scratch;
     if (!existsSync(join(directory, 'build.mjs')) && !existsSync(join(directory, 'node_modules')))
@@ -41,7 +46,7 @@ export async function withRelease<T>(
   }
 }
 
-/** Sources are built first, where they have changed since. */
+/** Returns the release in `directory`. A source checkout is rebuilt first if its sources have changed. */
 async function buildIn(directory: string, output: Pick<Output, 'err'>): Promise<Release> {
   const launcher = join(directory, 'gantry');
   if (existsSync(join(directory, 'build.mjs')) && existsSync(launcher)) {
@@ -53,7 +58,10 @@ async function buildIn(directory: string, output: Pick<Output, 'err'>): Promise<
   return { directory, version: await versionOf(directory) };
 }
 
-/** Tries whether it runs here. Throws ApiError BadRequest when it does not. */
+/**
+ * Runs the build's CLI to get its version. Throws ApiError BadRequest if the build does not run on this
+ * machine.
+ */
 export async function versionOf(directory: string): Promise<string> {
   const main = join(directory, 'dist/cli/main.js');
   if (!existsSync(main)) throw new ApiError('BadRequest', `there is no build of Gantry in ${directory}`);
@@ -66,11 +74,11 @@ export async function versionOf(directory: string): Promise<string> {
     new ApiError('BadRequest', `the build in ${directory} does not run: ${why}`);
   if (exitCode !== 0) throw problem(stderr.trim().split('\n').slice(-8).join('\n'));
   const { gitVersion } = (JSON.parse(stdout) as { clientVersion: { gitVersion: string } }).clientVersion;
-  if (!/^v[\d.]+\+\w+$/.test(gitVersion)) throw problem(`it calls itself ${gitVersion}`);
+  if (!/^v[\d.]+\+\w+$/.test(gitVersion)) throw problem(`it reports the invalid version ${gitVersion}`);
   return gitVersion.slice(1);
 }
 
-/** As `npm pack` makes them, archives have no dependencies. */
+/** Installs the dependencies of an unpacked archive, because `npm pack` does not include them. */
 async function installDependencies(directory: string, path: string): Promise<void> {
   const flags = ['--omit=dev', '--omit=optional', '--ignore-scripts', '--no-audit', '--no-fund'];
   const { exitCode, stderr } = await execa('npm', ['install', ...flags, '--loglevel=error'], {
@@ -78,5 +86,5 @@ async function installDependencies(directory: string, path: string): Promise<voi
     reject: false,
   });
   if (exitCode !== 0)
-    throw new ApiError('BadRequest', `npm could not install what ${path} depends on: ${stderr.trim()}`);
+    throw new ApiError('BadRequest', `npm could not install the dependencies of ${path}: ${stderr.trim()}`);
 }

@@ -86,7 +86,9 @@ it('up takes nothing that is there under its names and not recorded as its own, 
   const { exitCode, stderr } = await stranger.gantry(['up', '--name', stranger.name, '--nodes', '1']);
   rmdirSync(stranger.runDirectory);
   expect(exitCode).not.toBe(0);
-  expect(stderr).toContain(`cluster twin needs ${stranger.runDirectory}, there already and not recorded`);
+  expect(stderr).toContain(
+    `cluster twin needs ${stranger.runDirectory}, which already exists but is not recorded`,
+  );
   expect(stranger.traces()).toEqual([]);
   await stranger.remove();
 });

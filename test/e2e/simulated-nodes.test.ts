@@ -29,5 +29,5 @@ it('grows, and loses no node that was asked for', async () => {
   await cluster.up('--sim', '120');
   expect((await cluster.succeed('get', 'nodes', '-o', 'name')).stdout.split('\n')).toHaveLength(120);
   const fewer = await cluster.gantry(['up', '--name', cluster.name, '--sim', '10']);
-  expect(fewer.stderr).toContain("has 120 simulated nodes, of which 'up' removes none");
+  expect(fewer.stderr).toContain("has 120 simulated nodes, and 'gantry up' cannot remove nodes");
 });

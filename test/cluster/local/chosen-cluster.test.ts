@@ -37,8 +37,10 @@ it.each([
 it('a context chooses its cluster, for down as for every other command', async () => {
   clusters(['a', 'dev'], '');
   expect(await clusterThere({ context: 'gantry-a' }, environment)).toBe('a');
-  await expect(clusterThere({ context: 'work' }, environment)).rejects.toThrow('that of no local cluster');
+  await expect(clusterThere({ context: 'work' }, environment)).rejects.toThrow(
+    'not belong to a local cluster',
+  );
   await expect(clusterThere({ name: 'a', context: 'gantry-a' }, environment)).rejects.toThrow(
-    'give one of them',
+    'specify only one',
   );
 });
