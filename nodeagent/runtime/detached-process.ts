@@ -1,5 +1,5 @@
-/** A process that outlives the agent: in a session of its own, nobody waits for it. */
-// Not execa: this runs at the start of a task (docs/design/0008).
+/** Starts a detached process in its own session, so that it outlives the agent. */
+// Uses child_process instead of execa, because this is on the task startup path (docs/design/0008).
 import { type StdioOptions, spawn } from 'node:child_process';
 import { toolEnvironment } from '../command.ts';
 import { identify, type ProcessId } from './process-id.ts';
@@ -9,13 +9,13 @@ export interface DetachedOptions {
   cwd?: string;
   env?: NodeJS.ProcessEnv;
   /**
-   * Writes down which process it is. When that is done, and the standard input is a pipe, a line comes through; the
-   * pipe ends without one when it cannot be done, or the agent dies before.
+   * Persists the new process's identity. If stdin is a pipe, the child receives a newline once this succeeds.
+   * It sees EOF without a newline if this fails or the agent dies first.
    */
   remember?: (process: ProcessId) => Promise<void>;
 }
 
-/** Rejects when the command cannot be started. */
+/** Starts a detached process and returns its identity. Rejects if the command cannot be started. */
 export async function startDetached(
   command: string,
   args: readonly string[],
@@ -27,7 +27,7 @@ export async function startDetached(
     child.once('error', reject);
   });
   child.unref();
-  // It may have been killed already.
+  // Ignore pipe errors: the child may already have been killed.
   child.stdin?.on('error', () => {});
   const identity = identify(pid);
   try {

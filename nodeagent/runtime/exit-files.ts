@@ -1,8 +1,8 @@
 /**
- * Exit files: how containers that end tell an agent that may be dead just then. One directory, one file
- * per container, named by its id, holding the decimal exit code. conmon and the unconfined wrapper write them.
+ * Exit files record container exits even while the agent is down. conmon and the unconfined driver's wrapper
+ * write one file per container, named by its ID and containing the decimal exit code.
  *
- * Invariant: no exit is missed: the watch is open before the first scan, and scans repeat.
+ * Invariant: no exit is missed, because the directory watch starts before the first scan and scans repeat.
  */
 import { type FSWatcher, readFileSync, statSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ export interface Exit {
 }
 
 const rescanMs = 10_000;
-/** Where nothing tells of changes. */
+/** The shorter rescan interval that is used when the directory cannot be watched. */
 const unwatchedRescanMs = 1000;
 
 export class ExitFiles {
@@ -53,8 +53,8 @@ export class ExitFiles {
   }
 
   /**
-   * Undefined while the container has not ended, or its file is still being written. Synchronous: that nothing is
-   * there is asked every few seconds for every container, and waiting in line for a thread costs more than looking.
+   * Returns a container's exit, or undefined if it has not exited or its file is incomplete. Synchronous
+   * because it is polled for every container, and the read is cheaper than a thread pool round trip.
    */
   read(cid: string): Exit | undefined {
     const path = join(this.directory, cid);
@@ -67,7 +67,7 @@ export class ExitFiles {
     }
   }
 
-  /** For an end that nobody was left to record. */
+  /** Records an exit that the container's supervisor could not record. Never overwrites an existing file. */
   async write(cid: string, exitCode: number): Promise<void> {
     await writeFile(join(this.directory, cid), `${exitCode}`, { flag: 'wx' }).catch(() => {});
   }

@@ -1,4 +1,6 @@
-/** The driver that was chosen, opened. What only the engine's driver needs is loaded with it. */
+/**
+ * Creates the selected container runtime driver. The cri driver's modules are loaded only when it is used.
+ */
 import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { OciRuntime } from './oci/oci-runtime.ts';
@@ -10,9 +12,9 @@ export interface RuntimePlace {
   rootDirectory: string;
   runDirectory: string;
   imageDirectory: string;
-  /** Absent where containers cannot be made. */
+  /** The cgroup manager. Unset on nodes that cannot create containers. */
   cgroups?: Cgroups;
-  /** Of the engine for the driver cri; absent: the node's own. */
+  /** The engine socket for the cri driver. If unset, the agent runs its own containerd. */
   criEndpoint?: string | undefined;
   logger: Logger;
 }

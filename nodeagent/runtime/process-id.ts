@@ -1,4 +1,4 @@
-/** Processes told apart for certain: a pid alone may be somebody else's by now, pid and start time may not. */
+/** Identifies a process by its PID and start time, because PIDs alone can be reused. */
 import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessId {
@@ -12,7 +12,7 @@ export function identify(pid: number): ProcessId {
   return { pid, ...(startTicks === undefined ? {} : { startTicks }) };
 }
 
-/** True while this very process lives; a zombie does not. */
+/** Reports whether this exact process is still running. A zombie counts as not running. */
 export function isRunning({ pid, startTicks }: ProcessId): boolean {
   if (startTicks !== undefined) return startTicksOf(pid) === startTicks;
   try {
@@ -23,12 +23,15 @@ export function isRunning({ pid, startTicks }: ProcessId): boolean {
   }
 }
 
-/** `TERM` or `37`; nothing when it is gone. A negative pid: the whole group it leads. */
+/**
+ * Sends a signal given by name (`TERM`) or number (`37`), ignoring errors. A negative PID signals the process
+ * group.
+ */
 export function signalProcess(pid: number, signal: string): void {
   try {
     if (pid !== 0) process.kill(pid, /^\d+$/.test(signal) ? Number(signal) : `SIG${signal}`);
   } catch {
-    // It is over.
+    // The process has already exited.
   }
 }
 

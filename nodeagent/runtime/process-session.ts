@@ -1,15 +1,21 @@
 /**
- * All processes of one session (setsid): a command and what it started, unless that has left on purpose.
- * Sessions are only ever signalled by the pid of their leader and its start time.
+ * Kills all processes of a session (setsid): a command and its descendants, except those that started a new
+ * session. A session is identified by its leader's PID and start time.
  */
 import { readdir } from 'node:fs/promises';
 import { procStat } from '../../lib/proc-stat.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
 
-/** One that is killed may have started another since it was listed; one in the kernel's hands dies when it may. */
+/**
+ * Killing is repeated because a process may fork after being listed, and bounded because one blocked in the
+ * kernel may not die promptly.
+ */
 const maxRounds = 10;
 
-/** Kills the leader and everything in its session; nothing when the leader is not who it was. */
+/**
+ * Kills the leader and every process in its session. Does nothing if the leader has exited or its PID was
+ * reused.
+ */
 export async function killSession(leader: ProcessId): Promise<void> {
   if (!isRunning(leader)) return;
   for (let round = 0; round < maxRounds; round++) {
@@ -19,7 +25,10 @@ export async function killSession(leader: ProcessId): Promise<void> {
   }
 }
 
-/** Those that live. The number of a session is not used again while anybody is in it. */
+/**
+ * Returns the live processes of a session. The kernel does not reuse a session ID while the session has
+ * members.
+ */
 async function membersOf(session: number): Promise<number[]> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name)).map(Number);
   const sessions = await Promise.all(pids.map(sessionOf));

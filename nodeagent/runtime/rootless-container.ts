@@ -1,8 +1,8 @@
 /**
- * A container made by an ordinary user: `runc run` in a user and mount namespace of its own, where that user is root and
- * may mount the image. All of it goes with its process. No control group limits it.
+ * Runs a container without root privileges: `runc run` in a new user and mount namespace, where the user is
+ * root and can mount the image. The mounts disappear when the process exits. No cgroup limits apply.
  *
- *   <directory>/  config.json, upper/, work/, root/, runc/, namespace (a pid in it), pid (of the first process)
+ *   <directory>/  config.json, upper/, work/, root/, runc/, namespace (a PID in the namespaces), pid (the main process)
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -16,31 +16,35 @@ import { readHostFacts } from './oci/host-facts.ts';
 import { chosenSeccomp } from './oci/seccomp-choice.ts';
 import type { ContainerSpec, Refusal } from './runtime.ts';
 
-/** Where the user is root, and nobody else is anybody. */
+/** Flags for `unshare` that map the current user to root and map no other users. */
 const ownNamespaces = ['--user', '--map-root-user', '--mount'];
 
-/** Takes the image and its directory. An overlay of a user's own keeps its marks where he may write them. */
+/**
+ * Mounts the image and runs runc; the arguments are the image root, the directory and the container ID. An
+ * unprivileged overlay needs `userxattr` to store its metadata.
+ */
 const script = `cd "$1" && mount -t overlay overlay -o "userxattr,lowerdir=$0,upperdir=upper,workdir=work" root &&
 echo $$ > namespace && exec runc --root "$1/runc" --log /dev/null run --bundle . --pid-file pid "$2"`;
 
-/** Writes down what the container is to be; gives the command that runs it to its end. */
+/** Writes the container's config.json and returns the command that runs the container until it exits. */
 export async function prepareRootless(
   spec: ContainerSpec,
   { directory, seccompDirectory }: { directory: string; seccompDirectory: string },
 ): Promise<Refusal | { command: string[] }> {
   const { root, security = usualSecurity } = spec;
-  if (root.from !== 'image') throw new Error('only images have a root of their own');
-  if (/[,:\\]/.test(root.rootfs + directory)) return refused('paths with commas or colons cannot be mounted');
-  if (security.privileged) return refused('no container has more rights than the user who made it');
+  if (root.from !== 'image') throw new Error('a rootless container requires an image');
+  if (/[,:\\]/.test(root.rootfs + directory))
+    return refused('paths with commas, colons or backslashes cannot be mounted');
+  if (security.privileged) return refused('privileged containers are not supported');
   for (const name of ['upper', 'work', 'root']) await mkdir(join(directory, name), { mode: 0o755 });
   const host = await readHostFacts();
   const seccomp = await chosenSeccomp(security, { host, directory: seccompDirectory });
   if (seccomp && 'reason' in seccomp) return seccomp;
-  // There is one user, whatever the image calls him.
+  // Only UID 0 is mapped, so run as that user regardless of the image's user.
   const wanted = { ...spec, user: { uid: 0, gid: 0 }, security: { ...security, groups: [] } };
   const config = configJson(wanted, { host, rootPath: join(directory, 'root'), sysfs: '/sys', seccomp });
   const text = JSON.stringify(withoutRoot(config as Config));
-  // It holds the environment, and with it perhaps secrets.
+  // Restrict the file's mode, because the environment may contain secrets.
   await writeFile(join(directory, 'config.json'), text, { mode: 0o600 });
   const command = ['unshare', ...ownNamespaces, 'sh', '-c', script, root.rootfs, directory, spec.cid];
   return { command };
@@ -52,7 +56,10 @@ interface Config {
   linux: { resources?: unknown; cgroupsPath?: unknown };
 }
 
-/** Less what only root may set. The node's /sys comes with what is mounted below it: its parts may not be had alone. */
+/**
+ * Removes the settings that require root. /sys is bound recursively, because an unprivileged user may not
+ * bind it without its submounts.
+ */
 function withoutRoot({ mounts, process, linux, ...config }: Config): object {
   const { rlimits: _files, oomScoreAdj: _score, ...ownProcess } = process;
   const { resources: _limits, cgroupsPath: _group, ...ownLinux } = linux;
@@ -66,13 +73,16 @@ function withoutRoot({ mounts, process, linux, ...config }: Config): object {
   return { ...config, mounts: ownMounts, process: ownProcess, linux: ownLinux };
 }
 
-/** More commands in the container of that directory, for somebody who is there. */
+/** Returns the builder of interactive exec commands for the rootless container in `directory`. */
 export async function rootlessExec(directory: string): Promise<PrepareExec> {
   const enter = await wayInto(directory);
   return runcExec(dirname(directory), { name: 'runc', root: join(directory, 'runc'), enter });
 }
 
-/** The same for the agent: what to run on the node. The command's own pid will be in `pidFile`. */
+/**
+ * Returns the host command line with which the agent runs a command in the container. runc writes the
+ * command's PID to `pidFile`.
+ */
 export async function rootlessCommand(
   directory: string,
   command: readonly string[],
@@ -94,12 +104,15 @@ async function wayInto(directory: string): Promise<string[]> {
   return ['nsenter', '--preserve-credentials', '--user', '--mount', `--target=${pid}`];
 }
 
-/** What runc wrote down, of a container's first process or of a command; 0 before that runs. */
+/** Reads a PID file written by runc. Returns 0 if the process has not started yet. */
 export async function pidIn(file: string): Promise<number> {
   return Number(await readFile(file, 'utf8').catch(() => 0));
 }
 
-/** Why this user can run no images here, tried rather than guessed; undefined when he can. */
+/**
+ * Tests whether the current user can run rootless containers. Returns the reason if not, and otherwise
+ * undefined.
+ */
 export async function rootlessProblem(directory: string): Promise<string | undefined> {
   if (process.platform !== 'linux') return `containers need Linux, this is ${process.platform}`;
   for (const tool of ['runc', 'umoci', 'skopeo']) {

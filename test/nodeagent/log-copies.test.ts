@@ -111,6 +111,6 @@ it('are of tasks only, whatever a path says', async () => {
   const node = new LoggingNode(directory);
   const stranger = { ...owner, namespace: '..' };
   await expect(copiedLog(node.archive, stranger, { previous: false })).rejects.toThrow(
-    'no task has such a name',
+    'invalid namespace, task name, UID or container name',
   );
 });

@@ -129,7 +129,9 @@ it('lines that are refused for good hold up no later ones, and the archive has t
   await node.copier(destination()).copy();
   node.write('new');
   status = () => 503;
-  await expect(node.copier(destination()).copy()).rejects.toThrow(/receiver of logs at http.*: 503 not now/);
+  await expect(node.copier(destination()).copy()).rejects.toThrow(
+    /OTLP log receiver at http.* failed: 503 not now/,
+  );
   await node.copier().copy();
   status = () => 200;
   await node.copier(destination()).copy();
@@ -182,6 +184,6 @@ it('addresses and headers that are wrong are named without their secrets', () =>
   for (const given of ['loki:3100', 'ftp://loki', 'https://me:secret@loki'])
     expect(() => logReceiver(given, 'log-export')).toThrow(/^--log-export: must be an http(?!.*secret)/);
   expect(() => headersIn('A: b\nBearer secret\n', 'ours')).toThrow(
-    /^ours, line 2: want a header(?!.*secret)/,
+    /^ours, line 2: expected an HTTP header(?!.*secret)/,
   );
 });

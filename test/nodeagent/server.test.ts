@@ -177,7 +177,12 @@ describe("the agent's server", () => {
       400,
       /only one/,
     ],
-    ['a stream that is none', '/logs/default/web-0-0/main?stream=stdin', 400, /want All, Stdout or Stderr/],
+    [
+      'a stream that is none',
+      '/logs/default/web-0-0/main?stream=stdin',
+      400,
+      /must be All, Stdout or Stderr/,
+    ],
     [
       'the last lines of one stream',
       '/logs/default/web-0-0/main?stream=Stdout&tailLines=1',

@@ -1,8 +1,9 @@
 /**
- * Calls to a container engine over its unix socket: gRPC, one connection, one method each of `cri-messages.ts`.
+ * A gRPC client for a CRI container engine. It calls the methods in `cri-messages.ts` over one Unix socket
+ * connection.
  *
- * Invariant: every failure is an ApiError whose reason tells whether the thing is not there, the engine is not, or
- * the engine refuses; the engine's own words are its message.
+ * Invariant: every failure is an ApiError with the engine's message. Its reason distinguishes a missing
+ * object, an unavailable engine and a rejected request.
  */
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { Type } from 'protobufjs';
@@ -18,14 +19,14 @@ const reasonOf: Partial<Record<number, Reason>> = {
   [status.ALREADY_EXISTS]: 'AlreadyExists',
   [status.INVALID_ARGUMENT]: 'BadRequest',
 };
-/** The interface bounds the output of a command to twice this. */
+/** The maximum response size. CRI limits each of a command's two output streams to half of this. */
 const maxAnswerBytes = 32 * 1024 ** 2;
 const waitForEngineMs = 120_000;
 
 export interface CallOptions {
-  /** Ends the call, and with it what the engine does for it. */
+  /** Cancels the call, which also makes the engine stop working on it. */
   signal?: AbortSignal;
-  /** Absent: two minutes; 0: for ever. */
+  /** Defaults to two minutes. 0 means no timeout. */
   timeoutMs?: number;
 }
 
@@ -33,12 +34,12 @@ export class CriClient {
   readonly #client: Client;
   readonly #types = criTypes();
 
-  /** `unix:///run/containerd/containerd.sock` */
+  /** Creates a client for an endpoint such as `unix:///run/containerd/containerd.sock`. */
   constructor(endpoint: string) {
     this.#client = new Client(endpoint, credentials.createInsecure(), {
       'grpc.max_receive_message_length': maxAnswerBytes,
       'grpc.primary_user_agent': 'gantry-node',
-      // An engine that was restarted is found again soon.
+      // Use short backoffs to reconnect quickly after the engine restarts.
       'grpc.max_reconnect_backoff_ms': 1000,
       'grpc.initial_reconnect_backoff_ms': 50,
     });
@@ -85,5 +86,10 @@ function decoded(type: Type, bytes: Buffer): object {
 
 function asApiError(error: ServiceError | null, method: Method): ApiError {
   const reason = reasonOf[error?.code ?? status.UNKNOWN] ?? 'InternalError';
-  return new ApiError(reason, error?.details ?? `${method}: no answer`, {}, error);
+  return new ApiError(
+    reason,
+    error?.details ?? `the container engine did not respond to ${method}`,
+    {},
+    error,
+  );
 }

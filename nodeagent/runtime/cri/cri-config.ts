@@ -1,4 +1,4 @@
-/** A container, and the sandbox it is in, as the engine wants to hear of them. Pure. */
+/** Converts a container spec to CRI container and pod sandbox configurations. Pure functions. */
 
 import { basename, dirname, join } from 'node:path';
 import type { ContainerEdits } from '../../cpus-and-devices/cdi-spec.ts';
@@ -15,15 +15,18 @@ import {
   type SandboxConfig,
 } from './cri-messages.ts';
 
-/** Labels by which an agent finds its own again, whoever else the engine works for. */
+/**
+ * The labels by which an agent finds its own containers and sandboxes in an engine that may have other
+ * clients.
+ */
 export const labels = {
-  /** The root directory of the agent. */
+  /** The agent's root directory, which identifies the agent. */
   agent: 'gantry.dev/agent',
-  /** Uid of the task. */
+  /** The UID of the task. */
   task: 'gantry.dev/task',
-  /** Of a container; of a sandbox: the container it was first made for. */
+  /** The agent's ID of the container. On a sandbox, the ID of the container that it was first created for. */
   cid: 'gantry.dev/cid',
-  /** The control group that is a container's own. */
+  /** The path of the container's cgroup. */
   group: 'gantry.dev/group',
 } as const;
 
@@ -40,9 +43,9 @@ export function taskOf({ cgroupPath }: Pick<ContainerSpec, 'cgroupPath'>): strin
 export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 'agent'>): SandboxConfig {
   const task = taskOf(spec);
   return {
-    // The engine wants names that are never used again.
+    // The engine requires unique sandbox names, so include the container ID.
     metadata: { name: `${spec.hostname}-${spec.cid}`, uid: task, namespace: 'gantry' },
-    // Whose network is the node's has the node's name: the interface allows no other.
+    // CRI does not allow a custom hostname for a sandbox that uses the host network.
     hostname: spec.networkNamespace === undefined ? '' : spec.hostname,
     logDirectory: dirname(spec.logPath),
     labels: { [labels.agent]: agent, [labels.task]: task, [labels.cid]: spec.cid },
@@ -57,27 +60,33 @@ export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 
   };
 }
 
-/** A sandbox with a network of its own gets the task's (`engine-network.ts`). */
+/**
+ * Returns the CRI network mode. In pod mode the sandbox gets the task's network namespace
+ * (`engine-network.ts`).
+ */
 function networkMode({ networkNamespace }: ContainerSpec): NamespaceMode {
   return networkNamespace === undefined ? namespaceMode.node : namespaceMode.pod;
 }
 
-/** What the containers of a task share is the sandbox's. */
+/** Returns the CRI PID namespace mode. Containers that share processes use the sandbox's namespace. */
 function processMode({ sharedProcesses }: ContainerSpec): NamespaceMode {
   return sharedProcesses ? namespaceMode.pod : namespaceMode.container;
 }
 
-/** The group that is a container's own; the engine makes another below it, named as it likes. */
+/**
+ * Returns the container's cgroup path. The engine creates a child cgroup below it, with a name of its own
+ * choosing.
+ */
 export function containerGroup({ cgroupPath, cid }: Pick<ContainerSpec, 'cgroupPath' | 'cid'>): string {
   return join(cgroupPath, cid);
 }
 
 export interface ContainerParts extends EngineFacts {
-  /** The engine's name of the image. */
+  /** The image's name in the container engine. */
   image: string;
-  /** A file; absent: no filter of system calls. */
+  /** The path of the seccomp profile. If unset, system calls are not filtered. */
   seccompFile?: string | undefined;
-  /** The engine's id of the container whose processes this one sees. */
+  /** The engine's ID of the container whose PID namespace this container joins. */
   processesOf?: string | undefined;
 }
 
@@ -110,7 +119,10 @@ export function containerConfig(
   };
 }
 
-/** The interface has no limit of processes: that is set on the container's own group. */
+/**
+ * Converts limits to CRI resources. CRI has no PID limit, so the agent sets that directly on the container's
+ * cgroup.
+ */
 export function linuxResources(
   { cpuMilli, cpuShares, cpus, memoryBytes, oomScoreAdj }: ContainerLimits,
   { minOomScoreAdj }: HostFacts,
@@ -119,7 +131,7 @@ export function linuxResources(
     ...(cpuMilli === undefined ? {} : { cpuQuota: cpuQuotaMicros(cpuMilli), cpuPeriod: cpuPeriodMicros }),
     cpuShares,
     ...(cpus === undefined ? {} : { cpusetCpus: cpus }),
-    // Swap counts memory and swap together: equal limits mean no swap.
+    // The swap limit covers memory plus swap, so setting it equal to the memory limit disables swap.
     ...(memoryBytes === undefined
       ? {}
       : { memoryLimitInBytes: memoryBytes, memorySwapLimitInBytes: memoryBytes }),
@@ -133,7 +145,7 @@ function securityOf(
 ): ContainerConfig['linux']['securityContext'] {
   const { capabilities, noNewPrivileges, privileged, masked, groups } = spec.security ?? usualSecurity;
   return {
-    // Dropped come first, so these are all it has.
+    // The engine drops capabilities before adding them, so the container gets exactly the added ones.
     capabilities: {
       dropCapabilities: ['ALL'],
       addCapabilities: capabilities.map((name) => name.replace(/^CAP_/, '')),
@@ -159,7 +171,7 @@ function securityOf(
   };
 }
 
-/** A task's own mounts win over the node's. */
+/** Returns the container's mounts. The task's mounts take precedence over the host's default mounts. */
 function mountsOf(spec: ContainerSpec, host: HostFacts): ContainerConfig['mounts'] {
   const edits = (spec.deviceEdits ?? []).flatMap(({ mounts = [] }) => mounts);
   const own = spec.mounts.map(({ source, destination, readOnly }) => ({

@@ -1,6 +1,6 @@
 /**
- * What the agent says to a container engine, and hears from it: the part of the Container Runtime Interface,
- * `runtime.v1`, that it uses. Numbers are the interface's own; fields left out keep their defaults.
+ * The subset of the Container Runtime Interface (`runtime.v1`) protobuf definitions that the agent uses.
+ * Field numbers match the CRI specification; omitted fields keep their defaults.
  */
 import { parse, type Root } from 'protobufjs';
 
@@ -103,7 +103,7 @@ export function criTypes(): Root {
   return parse(definitions).root;
 }
 
-/** The interface's methods: of which service, with the messages that go and come. */
+/** The CRI methods, each with its service, request type and response type. */
 export const methods = {
   Version: ['Runtime', 'VersionRequest', 'VersionResponse'],
   Status: ['Runtime', 'StatusRequest', 'StatusResponse'],
@@ -161,7 +161,7 @@ export interface SandboxConfig {
   };
 }
 
-/** Zero, and no text, is "leave it as it is". */
+/** CRI resource limits. A zero or empty field leaves the current value unchanged. */
 export interface LinuxResources {
   cpuPeriod?: number;
   cpuQuota?: number;
@@ -229,7 +229,9 @@ export interface ListedSandbox {
   labels: Record<string, string>;
 }
 
-/** What each method takes, and what it gives: fields that are empty are there, with their defaults. */
+/**
+ * The request and response types of each method. Unset response fields are present with their default values.
+ */
 export interface Calls {
   Version: [Nothing, { runtimeName: string; runtimeVersion: string }];
   Status: [{ verbose: boolean }, { info: Record<string, string> }];

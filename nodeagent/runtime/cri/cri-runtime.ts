@@ -1,11 +1,12 @@
 /**
- * The `cri` driver: containers made by an engine that speaks the Container Runtime Interface, containerd, which is
- * the node's own unless an endpoint is given.
+ * The `cri` driver runs containers through containerd's Container Runtime Interface. The agent manages its
+ * own containerd unless an endpoint is configured.
  *
- *   <root>/c/<cid>/  seccomp.json, files → what it writes into its root      all else is the engine's, found by labels
+ *   <root>/c/<cid>/  seccomp.json, files (symlink to the writable layer)
  *
- * Invariant: the directory of a container exists before anything else of it does, and goes last, so `list` never
- * misses one; what has no container, and no directory, has no sandbox.
+ * All other state is in the engine and is found by labels.
+ * Invariant: a container's directory is created first and deleted last, so `list` never misses a container. A
+ * sandbox never outlives its containers and their directories.
  */
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -49,14 +50,20 @@ export interface CriRuntimeOptions {
   imageDirectory: string;
   cgroups: Cgroups;
   logger: Logger;
-  /** Of an engine that is there: `unix:///run/containerd/containerd.sock`. Absent: a containerd of the node's own. */
+  /**
+   * The socket of an existing engine, such as `unix:///run/containerd/containerd.sock`. If unset, the agent
+   * runs its own containerd.
+   */
   endpoint?: string;
   clock?: Clock;
-  /** The runtime stops it when it closes. Absent: only the places that node-files.ts searches are masked. */
+  /**
+   * The background scan for private host files, stopped when the runtime closes. If unset, only files found
+   * by node-files.ts are masked.
+   */
   privateFiles?: PrivateFileScan;
 }
 
-/** The engine does not tell of exits by itself. */
+/** The interval for polling exited containers, because the engine does not push exit events. */
 const exitPollMs = 500;
 const removalTries = 5;
 const removalPauseMs = 100;
@@ -114,12 +121,18 @@ export class CriRuntime implements Runtime {
 
   async #image({ root, deviceEdits = [] }: ContainerSpec): Promise<string> {
     if (deviceEdits.some(({ hooks = [] }) => hooks.length > 0))
-      throw new ApiError('BadRequest', 'a device wants hooks run, which the driver cri cannot have done');
+      throw new ApiError(
+        'BadRequest',
+        'a requested device needs OCI hooks, which the cri driver does not support',
+      );
     const skeleton = await this.#images.ensureSkeleton();
     return root.from === 'host' ? skeleton : this.#images.ensure(root.digest);
   }
 
-  /** Below it the engine makes the container's group, with the limits it knows; it knows none of processes. */
+  /**
+   * Creates the container's parent cgroup and sets the PID limit, which CRI lacks. The engine applies the
+   * other limits to a child cgroup.
+   */
   async #limitGroup(path: string, { cpuShares, pids }: ContainerLimits): Promise<void> {
     const { cgroups } = this.#options;
     for (const each of [dirname(path), path]) await cgroups.createBelow(each);
@@ -140,20 +153,22 @@ export class CriRuntime implements Runtime {
     }
   }
 
-  /** Returns before the container has ended. */
+  /** Sends a signal to the container. Does not wait for it to exit. */
   async signal(cid: string, signal: Signal): Promise<void> {
     const found = await this.#engine.find(cid);
     if (found?.state !== containerState.running) return;
     const containerId = found.id;
     if (signal !== 'KILL') {
-      // The engine knows one signal for each image, and would kill by itself after it.
+      // Signal the process directly: StopContainer can send only the image's stop signal, and follows it with
+      // SIGKILL.
       const { info } = await this.#engine.call('ContainerStatus', { containerId, verbose: true });
       signalProcess(pidIn(info), signal);
       return;
     }
     const options = { signal: this.#closed.signal, timeoutMs: 0 };
     this.#engine.call('StopContainer', { containerId, timeout: 0 }, options).catch((error: unknown) => {
-      if (!this.#closed.signal.aborted) this.#options.logger.warn({ err: error, cid }, 'cannot be stopped');
+      if (!this.#closed.signal.aborted)
+        this.#options.logger.warn({ err: error, cid }, 'failed to stop container');
     });
   }
 
@@ -161,7 +176,7 @@ export class CriRuntime implements Runtime {
     try {
       const { id: containerId, labels: its } = await this.#engine.existing(cid);
       const group = its[labels.group] ?? '';
-      // The engine would put it back on the cores it was made with.
+      // Pass the current cpuset, or the engine would reset the container to the CPUs it was created with.
       const cpus = limits.cpus ?? this.#options.cgroups.cpus(group);
       const wanted = { ...limits, ...(cpus === undefined ? {} : { cpus }) };
       const linux = linuxResources(wanted, await this.#hostFacts());
@@ -179,7 +194,7 @@ export class CriRuntime implements Runtime {
       const { id: containerId, labels: its } = await this.#engine.existing(cid);
       const group = this.#groupOf(its);
       const known = await entrants(group);
-      // The engine ends what it runs when the call is given up, but not always what it has only begun to run.
+      // Cancelling ExecSync does not always kill a command that is still starting, so find and kill it here.
       const end = async (): Promise<void> => {
         const expected = { group, known, command: cmd, over: over.signal, clock: this.#clock };
         await endSession(await newEntrant(expected));
@@ -208,7 +223,10 @@ export class CriRuntime implements Runtime {
     await rm(this.#directory(cid), { recursive: true, force: true });
   }
 
-  /** A container that ends at this moment has nobody left who could stop it: the engine fails, and then knows. */
+  /**
+   * Removes a container, with retries: removal fails if the container exits at the same time, until the
+   * engine notices the exit.
+   */
   async #removeContainer(containerId: string): Promise<void> {
     for (let left = removalTries; ; left--) {
       try {
@@ -236,7 +254,8 @@ export class CriRuntime implements Runtime {
     if (state === containerState.created) return { status: 'created' };
     if (state === containerState.running) return { status: 'running', pid: pidIn(info) };
     if (state !== containerState.exited) return { status: 'absent' };
-    // That some process was killed is told too; only with 137 was it the container's first.
+    // The engine reports OOMKilled if any process was killed. Only exit code 137 means that it was the main
+    // process.
     const oomKilled = reason === 'OOMKilled' && exitCode === 137;
     return { status: 'exited', exitCode, oomKilled, finishedAtMs: Math.floor(finishedAt / 1e6) };
   }
@@ -249,7 +268,7 @@ export class CriRuntime implements Runtime {
     const made = await readdir(join(this.#options.rootDirectory, 'c')).catch(() => []);
     const containers = await this.#engine.containers();
     const inUse = new Set(containers.map(({ podSandboxId }) => podSandboxId));
-    // An agent that was killed may have left a sandbox without containers.
+    // An agent that was killed may have left a sandbox with no containers.
     const empty = (await this.#engine.sandboxes()).filter(({ id }) => !inUse.has(id));
     const known = [...containers, ...empty];
     return [...new Set([...made, ...known.map(({ labels: its }) => its[labels.cid] ?? '')])];
@@ -304,13 +323,16 @@ export class CriRuntime implements Runtime {
     this.#engine.close();
   }
 
-  /** For the end of a node, when nothing of it is left: its own engine goes too. */
+  /**
+   * Closes the runtime and stops the agent's own containerd. Call only when tearing down a node with no
+   * containers left.
+   */
   async end(): Promise<void> {
     await this.close();
     await this.#engine.end();
   }
 
-  /** Its directory. */
+  /** Returns the cgroup directory of the container with these labels. */
   #groupOf(its: Record<string, string>): string {
     return this.#options.cgroups.directory(its[labels.group] ?? '');
   }
@@ -325,7 +347,10 @@ export class CriRuntime implements Runtime {
   }
 }
 
-/** That the engine is not there is not the container's fault: then there is no refusal, and it is tried again. */
+/**
+ * Converts an engine error to a container failure. Rethrows if the engine is unavailable, so that the
+ * operation is retried instead.
+ */
 function refusalOf(error: unknown, reason: string): Refusal {
   if (hasReason(error, 'ServiceUnavailable', 'Timeout')) throw error;
   return { reason, message: messageOf(error) };
@@ -335,7 +360,10 @@ function notRun(output: string): BoundedOutcome {
   return { exitCode: undefined, output };
 }
 
-/** What is mounted below a read-only mount an engine leaves writable, unless it is told of that by itself. */
+/**
+ * Adds the submounts of each path. The engine leaves submounts of a read-only mount writable unless they are
+ * listed separately.
+ */
 async function withMountsBelow(paths: readonly string[]): Promise<string[]> {
   return [...paths, ...(await Promise.all(paths.map(mountsBelow))).flat()];
 }

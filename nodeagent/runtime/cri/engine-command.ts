@@ -1,9 +1,10 @@
 /**
- * A command in a container, or the container itself, over the streams an engine serves: one connection to the address
- * it gave, upgraded to SPDY/3.1, on it a stream for each of error, stdin, stdout, stderr and resize
- * (`v4.channel.k8s.io`). SPDY, because only there standard input can end while output goes on.
+ * An exec or attach session with a CRI engine's streaming server. One connection is upgraded to SPDY/3.1 and
+ * carries the error, stdin, stdout, stderr and resize streams (`v4.channel.k8s.io`). SPDY is used because it
+ * can close stdin while output continues.
  *
- * Invariant: nothing more is read while nobody takes what came; when the connection is over, everything is.
+ * Invariant: reading pauses while the consumer applies backpressure. When the connection closes, all streams
+ * end.
  */
 import { once } from 'node:events';
 import { request } from 'node:http';
@@ -36,12 +37,12 @@ export class EngineCommand implements Command {
   readonly #ids = new Map<StreamName, number>();
   #status: Buffer = Buffer.alloc(0);
 
-  /** `url` is good for one connection, soon. */
+  /** Connects to a streaming URL from the engine. The URL is single-use and expires quickly. */
   static async open(url: string, wish: AttachWish): Promise<EngineCommand> {
     return new EngineCommand(await upgraded(url), wish);
   }
 
-  /** Aborts when the connection is over. */
+  /** A signal that aborts when the connection closes. */
   get over(): AbortSignal {
     return this.#over.signal;
   }
@@ -66,7 +67,7 @@ export class EngineCommand implements Command {
     if (id !== undefined) this.#send(encodeData(id, Buffer.from(JSON.stringify({ Width, Height }))));
   }
 
-  /** Breaks the connection off; what is at its other end goes on. */
+  /** Closes the connection. The process in the container keeps running. */
   async kill(): Promise<void> {
     this.stdout.destroy();
     this.stderr.destroy();
@@ -80,7 +81,7 @@ export class EngineCommand implements Command {
       write: (chunk: Buffer, _encoding, done) => this.#send(encodeData(id, chunk), done),
       final: (done) => this.#send(encodeData(id, Buffer.alloc(0), true), done),
     });
-    // Who writes after the end he gave it is not heard.
+    // Ignore errors from writes after stdin was closed.
     return input.on('error', () => {});
   }
 
@@ -95,7 +96,7 @@ export class EngineCommand implements Command {
       for await (const chunk of this.#socket as AsyncIterable<Buffer>)
         for (const frame of frames.push(chunk)) await this.#take(frame);
     } catch {
-      // Broken off, by either side: what was said before counts.
+      // One side dropped the connection. Any exit status received before that is still used.
     }
     this.#socket.destroy();
     this.stdin?.destroy();
@@ -124,7 +125,7 @@ export class EngineCommand implements Command {
   }
 }
 
-/** Resolves when there is room for more, or nobody to read it. */
+/** Writes data to a stream, and waits until the stream drains or closes. */
 async function passedOn(data: Buffer, to: PassThrough): Promise<void> {
   if (to.destroyed || to.write(data)) return;
   const over = new AbortController();
@@ -136,7 +137,7 @@ async function passedOn(data: Buffer, to: PassThrough): Promise<void> {
 function upgraded(url: string): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     const refused = (why: string): void =>
-      reject(new ApiError('InternalError', `the engine opens no stream: ${why}`));
+      reject(new ApiError('InternalError', `failed to open a stream to the container engine: ${why}`));
     const opening = request(url, {
       method: 'POST',
       agent: false,
@@ -152,7 +153,7 @@ function upgraded(url: string): Promise<Duplex> {
     });
     opening.once('response', (response) => {
       response.resume();
-      refused(`it answers ${response.statusCode}`);
+      refused(`unexpected HTTP status ${response.statusCode}`);
     });
     opening.once('error', (error) => refused(error.message));
     opening.end();

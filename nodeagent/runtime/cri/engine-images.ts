@@ -1,7 +1,7 @@
 /**
- * Images of the node, made known to the engine: each is carried over once, as an archive, under a name made of its
- * digest. Which images there are, and who may use them, stays the image store's to say; what is gone from there goes
- * from the engine too. The interface itself can only pull, so containerd's own tool does the carrying.
+ * Imports images from the node's image store into the container engine, once each, named by digest. The store
+ * remains the source of truth for images and access: an image removed from it is removed from the engine too.
+ * CRI can only pull images, so imports use `ctr`.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
@@ -34,7 +34,9 @@ const noticeTimeoutMs = 10_000;
 
 export class EngineImages {
   readonly #options: EngineImagesOptions;
-  /** One for each store: an engine may work for several agents. */
+  /**
+   * The repository name of imported images. It is unique per image store, because agents may share an engine.
+   */
   readonly #repository: string;
   readonly #underWay = new Map<string, Promise<void>>();
   #pruning: Loop | undefined;
@@ -45,7 +47,10 @@ export class EngineImages {
     this.#repository = `gantry.local/${store}`;
   }
 
-  /** Gives the engine's name of an image of the store's. Throws ApiError Gone when its layers were not kept. */
+  /**
+   * Imports an image if needed and returns its name in the engine. Throws ApiError Gone if its layers are not
+   * stored.
+   */
   async ensure(digest: string): Promise<string> {
     const { imageDirectory } = this.#options;
     const tag = digest.slice('sha256:'.length);
@@ -59,14 +64,17 @@ export class EngineImages {
     return name;
   }
 
-  /** An empty root with the places where the node's own directories go; with something that waits, for sandboxes. */
+  /**
+   * Builds and imports the skeleton image if needed. It has mount points for host directories, and a pause
+   * process for sandboxes.
+   */
   async ensureSkeleton(): Promise<string> {
     await this.#once(skeletonImage, async () => {
       const scratch = await mkdtemp(join(tmpdir(), 'gantry-skeleton-'));
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Where a container has the node's /usr, and a sandbox nothing else.
+        // Put busybox in /usr: containers mount the host's /usr over it, and sandboxes need no other files.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));
@@ -90,7 +98,7 @@ export class EngineImages {
     this.#pruning ??= new Loop({ name: 'engine-images', step, intervalMs: pruneMs, clock, logger }).start();
   }
 
-  /** Takes from the engine what the store has no more; containers that run keep their files. */
+  /** Removes images from the engine that are no longer in the store. Running containers keep their files. */
   async #prune(): Promise<void> {
     const { engine, imageDirectory } = this.#options;
     const { images } = await engine.call('ListImages', {});
@@ -101,7 +109,7 @@ export class EngineImages {
     }
   }
 
-  /** One at a time of each; nothing when it is there. */
+  /** Calls `make` unless the engine already has the image. Concurrent calls for one image share the work. */
   #once(name: string, make: () => Promise<void>): Promise<void> {
     const underWay = this.#underWay.get(name);
     if (underWay) return underWay;
@@ -120,10 +128,13 @@ export class EngineImages {
     await runCommand('ctr', [...flags, 'images', 'import', '--base-name', base, archive], {
       timeoutMs: importTimeoutMs,
     });
-    // The interface hears of it by an event.
+    // containerd's CRI plugin learns of the import asynchronously, so poll until the image appears.
     for (let waitedMs = 0; !(await this.#has(name)); waitedMs += pollMs) {
       if (waitedMs > noticeTimeoutMs)
-        throw new ApiError('InternalError', `the engine took ${name} in, and does not have it`);
+        throw new ApiError(
+          'InternalError',
+          `image ${name} was imported, but the container engine does not list it`,
+        );
       await sleep(clock, pollMs);
     }
   }

@@ -9,7 +9,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { networkDirectory } from '../../network/task-networks.ts';
 
-/** Writes what the engine reads when it starts; gives what its configuration says of it. */
+/** Writes the CNI configuration and plugins, and returns their directories for containerd's config.toml. */
 export async function writeEngineNetwork(
   home: string,
   runDirectory: string,
@@ -17,7 +17,8 @@ export async function writeEngineNetwork(
   const configurations = join(home, 'cni');
   const plugins = join(configurations, 'plugins');
   await mkdir(plugins, { recursive: true, mode: 0o711 });
-  // The engine always asks for a loopback too, and would switch off the task's when a sandbox goes before its task.
+  // Replace the loopback plugin too: the real one would bring down the task's loopback interface when a
+  // sandbox is removed before its task.
   for (const name of ['gantry', 'loopback'])
     await writeFile(join(plugins, name), plugin(networkDirectory(runDirectory)), { mode: 0o755 });
   const network = { cniVersion: '1.0.0', name: 'gantry', plugins: [{ type: 'gantry' }] };
@@ -25,7 +26,10 @@ export async function writeEngineNetwork(
   return { conf_dir: configurations, bin_dir: plugins };
 }
 
-/** `CNI_ARGS` names the sandbox's uid, which is the task's; `CNI_NETNS` is the namespace's file. */
+/**
+ * Returns the CNI plugin script. `CNI_ARGS` holds the sandbox UID, which is the task's UID; `CNI_NETNS` is
+ * the sandbox's namespace file.
+ */
 const plugin = (directory: string): string => `#!/bin/sh
 set -e
 uid=\${CNI_ARGS##*K8S_POD_UID=}

@@ -1,18 +1,20 @@
-/** A container's process, between what the engine says of it and what the kernel does. */
+/** Looks up a container's process from the engine's status and from /proc. */
 import { readFile } from 'node:fs/promises';
 
-/** The engine's own notes, as both known engines keep them; 0 when the process is over. */
+/** Returns the PID from the verbose status info of containerd or CRI-O, or 0 if the process has exited. */
 export function pidIn(info: Record<string, string>): number {
   return JSON.parse(info['info'] ?? '{}').pid ?? 0;
 }
 
-/** Of a container whose root is an overlay: what lies over its image. */
+/**
+ * Returns the overlay upper directory of a container's root, which holds the files that the container wrote.
+ */
 export async function writtenFiles(pid: number): Promise<string | undefined> {
   const mounts = await readFile(`/proc/${pid}/mountinfo`, 'utf8').catch(() => '');
   return /^\S+ \S+ \S+ \S+ \/ .* - overlay .*upperdir=([^,\n]+)/m.exec(mounts)?.[1];
 }
 
-/** A container's group is called by the engine's id of it. */
+/** Returns the engine's ID of the container that a process is in, taken from the name of its cgroup. */
 export async function engineIdOf(pid: number): Promise<string | undefined> {
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
   return /\/([0-9a-f]{64})$/m.exec(groups)?.[1];

@@ -1,8 +1,10 @@
-/** What an engine that was there before is set to do, as far as the agent cannot work with it. */
+/**
+ * Checks that an external container engine (--cri-endpoint) is configured in a way that the agent supports.
+ */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { CriClient } from './cri-client.ts';
 
-/** As containerd tells them: of its configuration, the part that matters here. */
+/** The relevant part of the configuration that containerd reports in its CRI status. */
 interface Settings {
   containerd?: {
     defaultRuntimeName?: string;
@@ -13,8 +15,8 @@ interface Settings {
 const answerTimeoutMs = 5000;
 
 /**
- * Throws ApiError ServiceUnavailable when no container of the agent's could start there. An engine that does not answer
- * yet may do so later.
+ * Throws ApiError ServiceUnavailable if the engine's configuration would prevent containers from starting. An
+ * engine that does not respond passes, because it may still be starting.
  */
 export async function checkEngine(endpoint: string): Promise<void> {
   const client = new CriClient(endpoint);
@@ -29,14 +31,17 @@ export async function checkEngine(endpoint: string): Promise<void> {
   }
 }
 
-/** The agent names control groups by their paths; systemd has names of its own for them. */
+/**
+ * Returns an error message if containerd uses the systemd cgroup driver, which does not accept the agent's
+ * cgroup paths.
+ */
 export function settingsProblem({ config = '{}' }: Record<string, string>): string | undefined {
   const { defaultRuntimeName = 'runc', runtimes = {} } = parsed(config).containerd ?? {};
   if (!runtimes[defaultRuntimeName]?.options?.SystemdCgroup) return undefined;
-  return `this containerd leaves control groups to systemd (SystemdCgroup = true), and the agent makes them itself: set it to false, or leave the flag out, and the node gets a containerd of its own`;
+  return `containerd uses the systemd cgroup driver (SystemdCgroup = true), but the agent manages cgroups directly; set it to false, or omit --cri-endpoint so that the agent runs its own containerd`;
 }
 
-/** Other engines tell theirs in forms of their own. */
+/** Parses the engine's reported configuration. Engines other than containerd may not report JSON. */
 function parsed(config: string): Settings {
   try {
     return JSON.parse(config);

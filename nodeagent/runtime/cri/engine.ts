@@ -1,8 +1,8 @@
 /**
- * The engine as one agent sees it: its calls, and by their labels the containers and sandboxes that are the agent's,
- * whoever else the engine works for. Without an endpoint it is a containerd of the node's own.
+ * One agent's view of a CRI container engine. Containers and sandboxes are filtered by the agent's label,
+ * because the engine may have other clients. Without an endpoint, the agent runs its own containerd.
  *
- * Invariant: a call finds the node's own engine running, though it died a moment ago.
+ * Invariant: every call first restarts the agent's own containerd if it has died.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -14,14 +14,14 @@ import type { Calls, ListedContainer, ListedSandbox, Method } from './cri-messag
 export interface EngineOptions {
   rootDirectory: string;
   runDirectory: string;
-  /** `unix:///run/containerd/containerd.sock` */
+  /** The socket of an existing engine, such as `unix:///run/containerd/containerd.sock`. */
   endpoint: string | undefined;
   clock: Clock;
 }
 
 export class Engine {
   readonly endpoint: string;
-  /** What the agent's things are labelled with. */
+  /** The label value that marks this agent's containers and sandboxes. */
   readonly agent: string;
   readonly #own: Containerd | undefined;
   readonly #client: CriClient;
@@ -59,18 +59,21 @@ export class Engine {
     return (await this.containers({ [labels.cid]: cid }))[0];
   }
 
-  /** Throws ApiError NotFound. */
+  /** Returns the container with this ID. Throws ApiError NotFound if the engine does not have it. */
   async existing(cid: string): Promise<ListedContainer> {
     const found = await this.find(cid);
     if (found) return found;
-    throw new ApiError('NotFound', `the engine has no container ${cid}`);
+    throw new ApiError('NotFound', `container ${cid} not found in the container engine`);
   }
 
   close(): void {
     this.#client.close();
   }
 
-  /** For the end of a node, when nothing of it is left: its own engine goes too. */
+  /**
+   * Closes the client and stops the agent's own containerd. Call only when tearing down a node with no
+   * containers left.
+   */
   async end(): Promise<void> {
     this.close();
     await this.#own?.end();

@@ -1,6 +1,7 @@
 /**
- * Who came into a container from outside: its first process, and that of each command run beside it. An engine does
- * not tell which process its command is, and lets it go on when nobody listens any more; here it is found again.
+ * Finds the processes that were started into a container from outside: its main process and exec commands. A
+ * CRI engine does not report an exec command's PID, and leaves the command running after the client
+ * disconnects, so the agent must find it to kill it.
  */
 import { readFile } from 'node:fs/promises';
 import { type Clock, sleep } from '../../../lib/clock.ts';
@@ -11,11 +12,11 @@ import { identify, type ProcessId } from '../process-id.ts';
 import { killSession } from '../process-session.ts';
 
 const pollMs = 20;
-/** The runtime, on its way in. */
+/** The command line of a process that runc is still setting up, before it executes the command. */
 const beforeItBegins = 'runc\0init\0';
 const patienceMs = 5000;
 
-/** `group`: the directory of the container's control group. Their parents are not in it. */
+/** Returns the processes in a container's cgroup directory whose parent is outside that cgroup. */
 export async function entrants(group: string): Promise<number[]> {
   const pids = await processesIn(group);
   const parents = await Promise.all(pids.map(parentOf));
@@ -24,16 +25,16 @@ export async function entrants(group: string): Promise<number[]> {
 
 export interface Expected {
   group: string;
-  /** Who was there already. */
+  /** The PIDs that were in the container before the command was started. */
   known: readonly number[];
-  /** What it runs: so that another one's command, begun at the same moment, is not taken for it. */
+  /** The command's arguments, which distinguish it from another command started at the same time. */
   command: readonly string[];
-  /** It is over, or never was. */
+  /** Aborts when the command has exited or failed to start. */
   over: AbortSignal;
   clock: Clock;
 }
 
-/** The one who comes in; undefined when nobody does. */
+/** Waits for the command's process to appear in the container. Returns undefined if it does not. */
 export async function newEntrant({
   group,
   known,
@@ -41,7 +42,7 @@ export async function newEntrant({
   over,
   clock,
 }: Expected): Promise<ProcessId | undefined> {
-  // A path may have been found for the first word, an interpreter for the file.
+  // Ignore the first argument, which may have been resolved to a full path or preceded by an interpreter.
   const words = command
     .slice(1)
     .map((word) => `${word}\0`)
@@ -59,12 +60,12 @@ export async function newEntrant({
   return undefined;
 }
 
-/** Ends a command and what it started. */
+/** Kills a command and the other processes in its session. */
 export async function endSession(leader: ProcessId | undefined): Promise<void> {
   if (leader) await killSession(leader);
 }
 
-/** The command, whose process goes when the one it runs for does. */
+/** Wraps a command so that `kill` also kills its process in the container, not only the connection. */
 export function endingWith(command: Command, process: Promise<ProcessId | undefined>): Command {
   const { stdin, stdout, stderr, exited } = command;
   const kill = async (): Promise<void> => {

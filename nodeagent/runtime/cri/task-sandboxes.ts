@@ -1,7 +1,8 @@
 /**
- * Sandboxes: one for a task, made with the first of its containers, removed with the last.
+ * Manages one CRI pod sandbox per task. It is created with the task's first container and removed with its
+ * last.
  *
- * Invariant: no container is being put into a sandbox while it is looked at whether that is empty.
+ * Invariant: a container is never added to a sandbox while that sandbox is being checked for removal.
  */
 import type { ContainerSpec } from '../runtime.ts';
 import { containerGroup, labels, sandboxConfig, taskOf } from './cri-config.ts';
@@ -10,19 +11,22 @@ import type { Engine } from './engine.ts';
 
 export class TaskSandboxes {
   readonly #engine: Engine;
-  /** By task: the last in line for its sandbox. */
+  /** The last queued sandbox operation of each task, used to serialize the operations. */
   readonly #turns = new Map<string, Promise<void>>();
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
-  /** Makes the container in its task's sandbox. */
+  /** Creates a container in its task's sandbox, creating the sandbox first if needed. */
   create(spec: ContainerSpec, config: ContainerConfig): Promise<void> {
     return this.#turn(taskOf(spec), () => this.#createInside(spec, config));
   }
 
-  /** What was made for a container, or held only these ones, which are gone. */
+  /**
+   * Removes the sandboxes that were created for `cid` or held these deleted containers, if they are now
+   * empty.
+   */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {
       const isOfIt = its[labels.cid] === cid || containers.some(({ podSandboxId }) => podSandboxId === id);

@@ -1,8 +1,14 @@
-/** Attaching through the container's supervisor: a command carries what comes in; what goes out is in the log. */
+/**
+ * Attaches to a container through its supervisor. A helper command forwards stdin; output is read from the
+ * container's log.
+ */
 import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';
 
-/** `line` passes its own standard input on to the container's; absent: nobody is to write there. */
+/**
+ * Attaches to a container. `line` is a command that forwards its stdin to the container; if it is undefined,
+ * stdin is not attached.
+ */
 export async function attachBy(
   line: { command: string; args: string[] } | undefined,
   resize: Attachment['resize'],
@@ -23,12 +29,12 @@ function startInput(
   const child = execa(command, args, {
     env: toolEnvironment,
     extendEnv: false,
-    // What the supervisor says is what the log says: it is read only so that nobody waits.
+    // The supervisor's output duplicates the log. Discard it so that the supervisor never blocks.
     stdio: ['pipe', 'ignore', 'ignore'],
     buffer: false,
     reject: false,
   });
-  // A container that ends without reading its input is no failure.
+  // Ignore pipe errors: a container may exit without reading its input.
   child.stdin.on('error', () => {});
   return child;
 }

@@ -1,4 +1,7 @@
-/** The OCI runtime configuration of one container. Pure: spec and host facts in, config.json out. */
+/**
+ * Builds a container's OCI runtime configuration (config.json) from its spec and the host facts. Pure
+ * functions.
+ */
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
@@ -9,7 +12,7 @@ import { userRangeSize } from './id-mapping.ts';
 import { isAtOrBelow } from './node-files.ts';
 import type { SeccompProfile } from './seccomp-profile.ts';
 
-/** Docker's lists. */
+/** The same masked and read-only paths as Docker uses. */
 const maskedPaths = [
   '/proc/acpi',
   '/proc/asound',
@@ -27,18 +30,21 @@ export const readonlyPaths = ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys',
 
 const noDevices: DeviceParts = { env: [], mounts: [], devices: [], rules: [], hooks: {} };
 
-/** Of a container that asks for nothing. */
+/** The security settings of a container without a securityContext. */
 export const usualSecurity = containerSecurity({}, {});
 
 export interface Surroundings {
   host: HostFacts;
   rootPath: string;
-  /** A mount of the node's sysfs and of nothing below it; absent: the container gets one of its own. */
+  /**
+   * A non-recursive mount of the host's sysfs to bind into the container. If unset, the container mounts its
+   * own sysfs.
+   */
   sysfs?: string | undefined;
-  /** Whether runc has to be told the ids of a user namespace that the container joins. */
+  /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */
   tellsJoinedIds?: boolean;
   devices?: DeviceParts;
-  /** The profile, if there is to be one. */
+  /** The seccomp profile. If unset, system calls are not filtered. */
   seccomp?: SeccompProfile | undefined;
 }
 
@@ -48,7 +54,7 @@ export function configJson(
 ): object {
   const security = spec.security ?? usualSecurity;
   const { privileged, masked } = security;
-  // What the agent has not itself it cannot give, and a privileged container is to have all there is.
+  // A privileged container requests all capabilities, but can get only those that the agent itself has.
   const capabilities = privileged
     ? security.capabilities.filter((name) => host.capabilities.includes(name))
     : security.capabilities;
@@ -105,7 +111,7 @@ function namespacesOf(
   return { namespaces, uidMappings: mappings, gidMappings: mappings };
 }
 
-/** The OCI form of limits. */
+/** Converts container limits to OCI `linux.resources`. */
 export function linuxResources(
   { cpuMilli, cpuShares, cpus, memoryBytes, pids }: ContainerLimits,
   { limitsSwap }: Pick<HostFacts, 'limitsSwap'>,
@@ -113,7 +119,7 @@ export function linuxResources(
   const quota = cpuMilli === undefined ? {} : { quota: cpuQuotaMicros(cpuMilli), period: cpuPeriodMicros };
   return {
     cpu: { shares: cpuShares, ...quota, ...(cpus === undefined ? {} : { cpus }) },
-    // Swap counts memory and swap together: equal limits mean no swap.
+    // The swap limit covers memory plus swap, so setting it equal to the memory limit disables swap.
     ...(memoryBytes === undefined
       ? {}
       : { memory: { limit: memoryBytes, ...(limitsSwap ? { swap: memoryBytes } : {}) } }),
@@ -157,12 +163,17 @@ const cgroupMount: Mount = {
   options: ['nosuid', 'noexec', 'nodev', 'relatime', 'ro'],
 };
 
-/** /sys shows the network: only the users it belongs to may mount it anew. */
+/**
+ * Returns a bind mount for /sys. A container can mount a new sysfs only if its user namespace owns its
+ * network namespace.
+ */
 function boundSys(source: string): Mount {
   return { ...ownSys, type: 'bind', source, options: ['bind', ...ownSys.options] };
 }
 
-/** A privileged container has the node's devices, and may write to /sys. */
+/**
+ * Returns the /proc, /dev and /sys mounts. A privileged container gets the host's /dev and a writable /sys.
+ */
 function systemMounts(privileged: boolean, sysfs: string | undefined): Mount[] {
   const sys = sysfs === undefined ? ownSys : boundSys(sysfs);
   if (!privileged) return [...ownMounts, sys, cgroupMount];
@@ -180,7 +191,7 @@ function taskMount({ source, destination, readOnly }: BindMount): Mount {
   return { destination, type: 'bind', source, options };
 }
 
-/** The node's own files that a container sees, at the same paths. */
+/** Returns the host paths that are mounted into the container at the same location. */
 export function nodeMounts(spec: ContainerSpec, { hostPaths }: HostFacts): string[] {
   return uncovered(spec, hostPaths);
 }
@@ -189,7 +200,10 @@ export function maskedPathsOf(spec: ContainerSpec, { privatePaths = [] }: HostFa
   return [...maskedPaths, ...uncovered(spec, privatePaths)];
 }
 
-/** Of paths of the node, those that the container would see: its own mounts replace what is at or below them. */
+/**
+ * Returns the host paths that are visible in the container, omitting those hidden by the container's own
+ * mounts.
+ */
 function uncovered({ root, mounts }: ContainerSpec, paths: readonly string[]): string[] {
   if (root.from !== 'host') return [];
   return paths.filter((path) => !mounts.some(({ destination }) => isAtOrBelow(path, destination)));
@@ -200,7 +214,7 @@ function bindMounts(spec: ContainerSpec, host: HostFacts): Mount[] {
     destination: path,
     type: 'bind',
     source: path,
-    // What is mounted below it comes along: `ro` alone would leave that writable.
+    // `rro` makes submounts read-only too; `ro` alone would leave them writable.
     options: ['rbind', 'ro', 'rro', 'nosuid', 'nodev'],
   }));
 }

@@ -1,8 +1,8 @@
 /**
- * conmon: the small process that stands over one container. It makes the container through runc, keeps
- * its log and writes its exit file; its parent is pid 1, so it and the container outlive the agent.
+ * Runs conmon, the supervisor process of one container. conmon creates the container with runc, and writes
+ * its log and exit file. It is reparented to PID 1, so it and the container outlive the agent.
  */
-// Not execa: this runs at the start of a task (docs/design/0008).
+// Uses child_process instead of execa, because this is on the task startup path (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
@@ -12,26 +12,26 @@ import type { Refusal } from '../runtime.ts';
 
 export interface SupervisorOptions {
   conmon: string;
-  /** A path. */
+  /** The path of the runc binary. */
   runc: string;
-  /** For runc, each in one word. */
+  /** Global flags for runc, each as a single argument (`--flag=value`). */
   runcFlags: readonly string[];
   cid: string;
   bundle: string;
   logPath: string;
   exitDirectory: string;
   socketDirectory: string;
-  /** Of this container alone: pid files and the mark of an out-of-memory kill. */
+  /** The container's own runtime directory, for PID files and the OOM kill marker. */
   runDirectory: string;
   terminal: boolean;
   stdin: 'once' | 'open' | undefined;
-  /** How long it may take to make the container. Default: a minute. */
+  /** The timeout for creating the container. Defaults to one minute. */
   timeoutMs?: number;
 }
 
 /**
- * Resolves when the container is created (not started), or with runc's own words for why it cannot be. Rejects
- * when there is no answer in time.
+ * Creates a container without starting it. Returns runc's error message if creation fails, and rejects on
+ * timeout.
  */
 export async function createUnderConmon(options: SupervisorOptions): Promise<Refusal | undefined> {
   const supervisor = spawn(options.conmon, argumentsOf(options), {
@@ -42,14 +42,16 @@ export async function createUnderConmon(options: SupervisorOptions): Promise<Ref
   });
   const ended = new Promise<string>((resolve) => {
     supervisor.once('error', ({ message }) => resolve(message));
-    supervisor.once('exit', (exitCode) => resolve(`conmon ended with exit code ${exitCode} and no answer`));
+    supervisor.once('exit', (exitCode) =>
+      resolve(`conmon exited with code ${exitCode} without reporting a result`),
+    );
   });
   const pipe = supervisor.stdio[3] as Readable;
   const { timeoutMs = 60_000 } = options;
   const limit = systemClock.after(timeoutMs, () => {
     supervisor.kill('SIGKILL');
     killConmon(options);
-    pipe.destroy(new Error(`conmon did not make it within ${timeoutMs} ms`));
+    pipe.destroy(new Error(`conmon did not create the container within ${timeoutMs} ms`));
   });
   const [line, end] = await Promise.all([firstLine(pipe), ended]).finally(() => limit.cancel());
   const answer = parseAnswer(line);
@@ -57,13 +59,13 @@ export async function createUnderConmon(options: SupervisorOptions): Promise<Ref
   return { reason: 'ContainerCannotRun', message: (answer?.message ?? end).trim() };
 }
 
-/** The one in the background; runc, while it makes the container, ends with it. */
+/** Kills the daemonized conmon process. A runc that is still creating the container exits with it. */
 function killConmon({ runDirectory }: SupervisorOptions): void {
   try {
     const pid = Number(readFileSync(`${runDirectory}/conmon.pid`, 'utf8'));
     if (pid > 0) process.kill(pid, 'SIGKILL');
   } catch {
-    // It was not there yet, or is gone.
+    // conmon has not written its PID file yet, or has already exited.
   }
 }
 

@@ -1,11 +1,15 @@
 /**
- * The pipes of a container with users of its own belong to root of the node, who made them. They are given to
- * the container's user, as runc does where users are the node's: many images open /dev/stdout anew.
+ * In a container with a user namespace, the stdio pipes are owned by the host's root. This module changes
+ * their owner to the container's user, as runc does without user namespaces, because many images reopen
+ * /dev/stdout.
  */
 import { chown, stat } from 'node:fs/promises';
 import type { ContainerSpec } from '../runtime.ts';
 
-/** Of a container that is created, and not started yet. */
+/**
+ * Makes the container's user the owner of its stdio pipes. Call after creating the container and before
+ * starting it.
+ */
 export async function giveStreams(
   pid: number,
   { userRange, user = { uid: 0, gid: 0 } }: Pick<ContainerSpec, 'userRange' | 'user'>,

@@ -1,9 +1,12 @@
-/** A device's edits as parts of the OCI configuration. Reads what a spec leaves to the node: number and type. */
+/**
+ * Converts a device's CDI container edits to parts of the OCI configuration. Device numbers and types that
+ * the CDI spec omits are read from the host.
+ */
 import { stat } from 'node:fs/promises';
 import { majorAndMinor } from '../../cgroup/disk-device.ts';
 import type { ContainerEdits, DeviceNode } from '../../cpus-and-devices/cdi-spec.ts';
 
-/** A mount, as config.json says it. */
+/** A mount entry in the OCI config.json. */
 export interface Mount {
   destination: string;
   type: string;
@@ -14,9 +17,9 @@ export interface Mount {
 export interface DeviceParts {
   env: string[];
   mounts: Mount[];
-  /** linux.devices */
+  /** The entries for `linux.devices` in config.json. */
   devices: object[];
-  /** linux.resources.devices, after the rule that denies all. */
+  /** The allow rules for `linux.resources.devices`, which follow the deny-all rule. */
   rules: object[];
   hooks: Record<string, object[]>;
 }

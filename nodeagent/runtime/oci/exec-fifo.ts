@@ -1,21 +1,27 @@
 /**
- * Starts a created container as `runc start` does, for a fifth of its CPU time: the container's first process waits
- * until somebody reads its fifo, and a fifo that is gone tells runc that the container runs.
+ * Starts a created container like `runc start`, with a fifth of the CPU time. The container's init process
+ * blocks until its exec FIFO is read, and runc treats the container as running once the FIFO is deleted.
  *
- * Invariant: a process of its own reads it. A reader that ended halfway would make the container fail, and an agent
- * may be killed at any moment.
+ * Invariant: a separate process reads the FIFO. The agent can be killed at any time, and an interrupted read
+ * would make the container fail.
  */
-// Not execa: this runs at the start of a task (docs/design/0008).
+// Uses child_process instead of execa, because this is on the task startup path (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { toolEnvironment } from '../../command.ts';
 
-/** The byte is there when the container's own command has taken over: until then the other end stays open. */
+/**
+ * Reads the FIFO, then deletes it. The read returns once the container's command is executed, which closes
+ * the write end.
+ */
 const script = 'read -r go < "$0"; [ "$go" ] && exec rm "$0"';
-/** Nobody opens the other end when the first process is dead. */
+/** A timeout is needed because a dead init process never opens the FIFO's write end. */
 const timeoutMs = 10_000;
 
-/** False when the container did not start; `runc start` then tells why. */
+/**
+ * Starts the container. Returns false if it did not start; the caller then runs `runc start` to get the
+ * error.
+ */
 export function readExecFifo(runcRoot: string, cid: string): Promise<boolean> {
   const fifo = join(runcRoot, cid, 'exec.fifo');
   const options = { stdio: 'ignore', env: toolEnvironment, timeout: timeoutMs } as const;

@@ -1,6 +1,6 @@
 /**
- * How one more command is run in a running container: the line to execute on the node, whose standard
- * streams are the command's own.
+ * Builds the host command line that executes a command in a running container. The host process's standard
+ * streams are connected to the command.
  */
 import { writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -12,39 +12,43 @@ import type { Runc } from './runc.ts';
 export interface ExecOrder {
   args: string[];
   terminal: boolean;
-  /** Empty, and of this command alone: for the files it needs. */
+  /** An empty directory for this command's temporary files. */
   directory: string;
 }
 
 export interface ExecLine {
   command: string;
   args: string[];
-  /** Holds the pid of the command's process as soon as it runs. */
+  /** The file that receives the command's PID once it is running. */
   pidFile: string;
-  /** Says, one JSON object per line, why it could not run. */
+  /** The file that receives JSON log lines explaining why the command could not be run. */
   errorFile: string;
   terminal?: ExecTerminal;
-  /** For the line itself; a command in a container has the container's. */
+  /**
+   * The environment of the host process. A command inside a container gets the container's environment
+   * instead.
+   */
   env?: Record<string, string>;
   cwd?: string;
 }
 
 export interface ExecTerminal {
-  /** Names its device on this node, soon after the command has begun. */
+  /** The file that receives the path of the terminal device on the host, shortly after the command starts. */
   file: string;
   /**
-   * Comes before the command begins, which waits for a line with the same size, `<rows> <columns>` or nothing, on file
-   * descriptor 3, and ends without one.
+   * Must be called before the command starts. The command then waits on file descriptor 3 for a line with the
+   * same size (`<rows> <columns>`, or empty), and exits on EOF.
    */
   prepare(size: TerminalSize | undefined): void;
 }
 
-/** Throws ApiError when this node, or this container, can run no command. */
+/** Builds the command line for an exec. Throws ApiError if the node or the container cannot run commands. */
 export type PrepareExec = (cid: string, order: ExecOrder) => Promise<ExecLine>;
 
 /**
- * With runc: identity, rights, environment and directory are those of the container's own process, whose config.json is
- * in `<bundles>/<cid>`. `enter`: what has to come before runc, to where the container was made.
+ * Builds `runc exec` command lines. The user, privileges, environment and working directory come from the
+ * container's config.json in `<bundles>/<cid>`. `enter` is a command prefix that enters the namespaces in
+ * which the container was created.
  */
 export function runcExec(
   bundles: string,
@@ -58,7 +62,7 @@ export function runcExec(
     ) as [string, string, string];
     const prepare = (size?: TerminalSize): void => {
       const consoleSize = size && { height: size.rows, width: size.columns };
-      // It holds the environment, and with it perhaps secrets.
+      // Restrict the file's mode, because the environment may contain secrets.
       writeFileSync(processFile, JSON.stringify({ ...own, args, terminal, env, consoleSize }), {
         mode: 0o600,
       });
@@ -80,7 +84,10 @@ export function runcExec(
   };
 }
 
-/** As a plain process, in the place of another: in a session of its own, by which it can be ended. */
+/**
+ * Builds exec command lines for a task that runs as a plain process. Each command gets its own session so
+ * that it can be killed as a whole.
+ */
 export function plainExec(place: { cwd: string; env: Record<string, string> }): PrepareExec {
   return async (_cid, { args, terminal, directory }) => {
     const [pidFile, errorFile] = [join(directory, 'pid'), join(directory, 'errors')];
@@ -94,8 +101,9 @@ export function plainExec(place: { cwd: string; env: Record<string, string> }): 
 }
 
 /**
- * Who wants a terminal must have one itself, and node can make none: `script` (bsdutils) does. It takes a line for a
- * shell, so that line is constant and all it speaks of is in the environment.
+ * Wraps a command line in `script` (bsdutils) to allocate a pseudo-terminal, which Node.js cannot do.
+ * `script` takes a shell command, so all arguments are passed in environment variables instead of being
+ * quoted into it.
  */
 function onTerminal(
   { command, args, pidFile, errorFile, env = {} }: ExecLine,
@@ -123,6 +131,6 @@ async function processOf(configFile: string): Promise<{ env: string[] }> {
   try {
     return (JSON.parse(await readFile(configFile, 'utf8')) as { process: { env: string[] } }).process;
   } catch (error) {
-    throw new ApiError('Conflict', 'the container is gone', {}, error);
+    throw new ApiError('Conflict', 'the container no longer exists', {}, error);
   }
 }

@@ -1,9 +1,10 @@
 /**
- * A command running in a container, as a process of the agent's: its streams, its end, and the way to end it.
+ * An exec command in a container, run as a child process of the agent.
  *
- * Invariant: after `kill` resolves no process of the command is left, and after `exited` none of its files.
+ * Invariant: after `kill` resolves, none of the command's processes remain. After `exited` resolves, none of
+ * its temporary files remain.
  */
-// Not execa: the output is read later, and execa discards output that has no reader yet.
+// Uses child_process because the output is read later, and execa discards output that has no reader yet.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -20,15 +21,21 @@ import type { ExecLine, PrepareExec } from './exec-line.ts';
 
 const killed = 137;
 const pollMs = 10;
-/** How long runc may take to say the pid; and to end after its command, whose output a daemon may hold open. */
+/**
+ * How long runc may take to write the PID file, and (below) to exit after its command, whose output a daemon
+ * may hold open.
+ */
 const startTimeoutMs = 10_000;
 const endTimeoutMs = 1000;
-/** Who has a terminal tells its size at once. Some programs never do. */
+/**
+ * How long to wait for the client's initial terminal size. Most clients send it immediately, but some never
+ * do.
+ */
 const sizeTimeoutMs = 1000;
 
 export interface ExecPlace {
   prepare: PrepareExec;
-  /** Commands' files are in a directory each below it. */
+  /** The directory under which each command gets a subdirectory for its temporary files. */
   directory: string;
   clock: Clock;
 }
@@ -36,13 +43,16 @@ export interface ExecPlace {
 type Child = ChildProcess & { stdout: Readable; stderr: Readable };
 
 export class ExecProcess implements Command {
-  /** Resolves when the process is over; its output may still wait to be read. */
+  /** Resolves when the process exits. Its output may not have been fully read yet. */
   readonly exited: Promise<ExecEnd>;
   readonly #child: Child;
   readonly #line: ExecLine;
   readonly #clock: Clock;
   readonly #wantsInput: boolean;
-  /** Where the command's first size is awaited; undefined when it has been told, or there is no terminal. */
+  /**
+   * The pipe on which the command waits for its initial terminal size. Undefined once that is sent, or
+   * without a terminal.
+   */
   #firstSize: Writable | undefined;
   #over = false;
 
@@ -66,9 +76,9 @@ export class ExecProcess implements Command {
     this.#line = line;
     this.#clock = how.clock;
     this.#wantsInput = how.stdin;
-    // The end of input would be the end of a terminal: it stays open, though nothing comes.
+    // With a terminal, keep stdin open even if it is unused, because EOF would close the terminal.
     this.#child = begin(line, how.stdin || line.terminal !== undefined);
-    // A command that ends without reading its input is no failure.
+    // Ignore pipe errors: a command may exit without reading its input.
     this.#child.stdin?.on('error', () => {});
     if (line.terminal) this.#awaitSize();
     this.exited = this.#end(how.directory);
@@ -86,7 +96,7 @@ export class ExecProcess implements Command {
     return this.#child.stderr;
   }
 
-  /** Nothing without a terminal, or when the command is over. */
+  /** Resizes the terminal. Does nothing if there is no terminal or the command has exited. */
   async resize(size: TerminalSize): Promise<void> {
     if (this.#begin(size)) return;
     const { rows, columns } = size;
@@ -95,21 +105,26 @@ export class ExecProcess implements Command {
       await tryCommand('stty', ['-F', terminal, 'rows', `${rows}`, 'cols', `${columns}`]);
   }
 
-  /** Killing runc alone would leave the command running: its own session is killed, and runc ends with it. */
+  /**
+   * Kills the command's session, after which runc exits. Killing only runc would leave the command running.
+   */
   async kill(): Promise<void> {
     this.#firstSize?.destroy();
     for (let waitedMs = 0; !this.#over; waitedMs += pollMs) {
       const pid = Number(await readFile(this.#line.pidFile, 'utf8').catch(() => 0));
       if (waitedMs >= (pid > 0 ? endTimeoutMs : startTimeoutMs)) this.#child.kill('SIGKILL');
       if (pid > 0) await killSession(identify(pid));
-      // Nobody reads what it wrote any more, and it must not wait for that.
+      // Close the output streams so that the process cannot block on output that is no longer read.
       this.stdout.destroy();
       this.stderr.destroy();
       await sleep(this.#clock, pollMs);
     }
   }
 
-  /** A command must not look at its terminal before that has its size. */
+  /**
+   * Delays the command until the terminal size is known or the wait times out, so that it starts with the
+   * right size.
+   */
   #awaitSize(): void {
     this.#firstSize = this.#child.stdio[3] as Writable;
     this.#firstSize.on('error', () => {});
@@ -117,7 +132,7 @@ export class ExecProcess implements Command {
     this.#child.once('exit', () => limit.cancel());
   }
 
-  /** False when it has begun before. */
+  /** Lets the waiting command start. Returns false if the command was not waiting. */
   #begin(size?: TerminalSize): boolean {
     const awaited = this.#firstSize;
     if (!awaited || this.#over) return false;
@@ -127,7 +142,10 @@ export class ExecProcess implements Command {
     return true;
   }
 
-  /** The device, as soon as it is known. */
+  /**
+   * Waits for the terminal's device path. Returns undefined if there is no terminal or the command has
+   * exited.
+   */
   async #terminal(): Promise<string | undefined> {
     const { terminal } = this.#line;
     while (terminal && !this.#over) {
@@ -143,14 +161,17 @@ export class ExecProcess implements Command {
     this.#over = true;
     try {
       if (exitCode instanceof Error)
-        return { exitCode: couldNotRun, why: `this node cannot run it: ${exitCode.message}` };
+        return { exitCode: couldNotRun, why: `failed to start the command on the node: ${exitCode.message}` };
       return exitCode ? await this.#failure(exitCode) : { exitCode: exitCode ?? killed };
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
   }
 
-  /** Where there is no pid there never was a process. */
+  /**
+   * Interprets a non-zero exit code. An empty PID file means that the command never started, so runc's error
+   * is returned.
+   */
   async #failure(exitCode: number): Promise<ExecEnd> {
     const started = await readFile(this.#line.pidFile, 'utf8').catch(() => '');
     if (started !== '') return { exitCode };
@@ -167,7 +188,10 @@ function begin({ command, args, env, cwd, terminal }: ExecLine, stdin: boolean):
   }) as Child;
 }
 
-/** The exit code; null when a signal ended it; why it could not be started. */
+/**
+ * Resolves to the exit code, to null if a signal killed the process, or to the error if it could not be
+ * started.
+ */
 function endOf(child: Child): Promise<number | null | Error> {
   return new Promise((resolve) => {
     child.once('error', resolve);
@@ -175,7 +199,10 @@ function endOf(child: Child): Promise<number | null | Error> {
   });
 }
 
-/** runc logs `{"level":"error","msg":"exec failed: …","time":…}`. */
+/**
+ * Returns the last message of a runc JSON log, whose lines look like `{"level":"error","msg":"exec failed:
+ * …"}`.
+ */
 function lastMessage(log: string): string {
   const line = log.trim().split('\n').at(-1) ?? '';
   try {

@@ -1,4 +1,4 @@
-/** Reads what this host and this agent's own privileges allow containers to have. */
+/** Detects the limits that the host and the agent's own privileges place on containers. */
 import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
 import { limitsSwap } from '../../cgroup/group-files.ts';
@@ -6,19 +6,19 @@ import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 
-/** What this host allows; read once by the driver. */
+/** The host's limits and features. The driver reads them once. */
 export interface HostFacts {
-  /** Own hard limit of open files: nobody may give more than he has. */
+  /** The agent's hard RLIMIT_NOFILE, which containers cannot exceed. */
   maxOpenFiles: number;
-  /** The lowest oom_score_adj this agent may give. */
+  /** The lowest oom_score_adj that the agent is allowed to set. */
   minOomScoreAdj: number;
-  /** Those of `hostMounts` that exist, and what an engine has to be told of below them. */
+  /** The entries of `hostMounts` that exist on this host. The cri driver adds their submounts. */
   hostPaths: string[];
-  /** Files and directories within them that are masked. */
+  /** The files and directories under `hostPaths` that are masked in containers. */
   privatePaths?: string[];
-  /** Whether swap can be limited: some kernels keep no account of it. */
+  /** Whether swap can be limited. Some kernels have swap accounting disabled. */
   limitsSwap: boolean;
-  /** What this agent may give on, with the prefix CAP_. */
+  /** The capabilities that the agent can grant to containers, with the CAP_ prefix. */
   capabilities: readonly string[];
   architecture: NodeJS.Architecture;
 }
@@ -47,7 +47,10 @@ export async function readHostFacts(): Promise<HostFacts> {
   };
 }
 
-/** For one container. Files come and go, so they are searched for again each time. */
+/**
+ * Adds the private host files to mask in a container without an image. They are looked up for each container,
+ * because they change.
+ */
 export async function withPrivatePaths(
   host: HostFacts,
   root: ContainerRoot,

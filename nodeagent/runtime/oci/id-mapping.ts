@@ -1,10 +1,10 @@
 /**
- * Files as a user namespace sees them: what belongs to user 0 on the disk belongs to the container's root, and
- * the other way round. Nothing is copied and no owner is changed: each source gets an idmapped mount
- * (mount_setattr(2), Linux 5.12; below an overlay 5.19; from memory, where Secrets are, 6.3).
+ * Creates idmapped mounts for containers with a user namespace, so that files owned by UID 0 on disk appear
+ * owned by the container's root, and vice versa. No files are copied or chowned. Requires mount_setattr(2):
+ * Linux 5.12, or 5.19 for overlay layers and 6.3 for tmpfs (Secrets).
  *
- * Neither Node nor this generation of mount(8) knows that call, so a few lines of Perl make it; Perl belongs to
- * the base system of the distributions.
+ * Neither Node.js nor older versions of mount(8) support that system call, so a short Perl script makes it.
+ * Perl is part of the distributions' base system.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,15 +17,18 @@ import type { UserRange } from '../runtime.ts';
 export const userRangeSize = 65_536;
 
 export interface MappedMount {
-  /** What is mounted below it does not come along. */
+  /** The path to mount. Its submounts are not included. */
   source: string;
-  /** Must be there, a directory or a file as the source is. */
+  /** The mount point. It must exist and be of the same type (file or directory) as the source. */
   target: string;
-  /** Its owners stay those of the node: for what the kernel maps no ids of. */
+  /** Mounts without ID mapping, for file systems on which the kernel does not support it. */
   keepsOwners?: true;
 }
 
-/** The numbers are the same on every architecture. A failed mount ends it with what failed. */
+/**
+ * The Perl script that creates the mounts, and exits with an error message if one fails. Its syscall numbers
+ * are the same on every architecture.
+ */
 const script = `
 use strict;
 my ($base, $size, @mounts) = @ARGV;
@@ -48,7 +51,7 @@ while (my ($owners, $source, $target) = splice(@mounts, 0, 3)) {
 kill 'KILL', $pid;
 `;
 
-/** Throws ApiError InternalError with what cannot be mapped. */
+/** Creates the idmapped mounts. Throws ApiError InternalError with the path that failed. */
 export async function mountMapped({ base }: UserRange, mounts: readonly MappedMount[]): Promise<void> {
   const words = mounts.flatMap(({ source, target, keepsOwners }) => [
     keepsOwners ? 'kept' : 'mapped',
@@ -58,14 +61,17 @@ export async function mountMapped({ base }: UserRange, mounts: readonly MappedMo
   await runStartCommand('perl', ['-e', script, String(base), String(userRangeSize), ...words]);
 }
 
-/** Why containers cannot have users of their own here, tried rather than guessed; undefined when they can. */
+/**
+ * Tests whether this host supports user namespaces with idmapped mounts. Returns the error, or undefined if
+ * it does.
+ */
 export async function idMappingProblem(directory: string): Promise<string | undefined> {
   const home = join(directory, 'preflight-users');
   const names = ['lower', 'mapped', 'upper', 'work', 'merged', 'memory', 'mapped-memory'];
   const places = names.map((name) => join(home, name));
   const [lower = '', mapped = '', upper, work, merged = '', memory = '', mappedMemory = ''] = places;
   try {
-    // An agent that was killed here has left its mounts.
+    // Clean up mounts left by an agent that was killed during this check.
     await removeTaskDirectory(home);
     for (const place of places) await mkdir(place, { recursive: true });
     await writeFile(join(lower, 'file'), '');

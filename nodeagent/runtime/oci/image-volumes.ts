@@ -1,6 +1,6 @@
 /**
- * The volumes that an image declares (VOLUME): a directory each, which the container may write to though its root is
- * read-only. It begins with what the image has there, and goes with the container.
+ * Creates the volumes that an image declares with VOLUME. Each is a directory that is writable even with a
+ * read-only root, starts with the image's content at that path and is deleted with the container.
  */
 import { chmod, chown, mkdir, readdir, stat } from 'node:fs/promises';
 import { join, posix } from 'node:path';
@@ -8,7 +8,10 @@ import { followLinks } from '../../images/image-files.ts';
 import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot } from '../runtime.ts';
 
-/** What is at or below a mount of the task's own stays there, where it outlives the container. */
+/**
+ * Creates the image's volumes and returns their mounts. Skips paths that the task's own volume mounts already
+ * cover.
+ */
 export async function imageVolumes(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
   bundle: string,
@@ -30,7 +33,10 @@ export async function imageVolumes(
   );
 }
 
-/** Most are empty in the image, and have an owner all the same. */
+/**
+ * Copies the image's content into a volume. For an empty directory, the common case, copies only the owner
+ * and mode.
+ */
 async function fill(volume: string, from: string): Promise<void> {
   const found = await stat(from).catch(() => undefined);
   if (!found?.isDirectory()) return;

@@ -1,11 +1,15 @@
 /**
- * The files of the node that a container without an image sees, in the drivers oci and cri. Such a container usually runs as the
- * node's root, so file modes do not protect anything: what is private is either not mounted, or masked.
+ * Defines the host files that are visible to a container without an image, in the oci and cri drivers. Such a
+ * container usually runs as the host's root, so file modes protect nothing: private files are either not
+ * mounted or masked.
  */
 import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** Mounted read-only at the same paths. Of /etc/ssl only the trust store: private keys are kept beside it. */
+/**
+ * Host paths mounted read-only at the same location. Only the trust store of /etc/ssl is included, because
+ * that directory also holds private keys.
+ */
 export const hostMounts = [
   '/usr',
   '/etc/ssl/certs',
@@ -25,8 +29,8 @@ export interface SearchRoot {
 }
 
 /**
- * Where administrators put keys and configuration within the mounts. The rest of /usr takes seconds to search,
- * which private-file-scan.ts does in the background.
+ * The mounted directories where administrators usually put keys and configuration. Searching the rest of /usr
+ * takes seconds, so private-file-scan.ts does that in the background.
  */
 const searchRoots: readonly SearchRoot[] = [
   { path: '/usr', depth: 1 },
@@ -82,7 +86,7 @@ function privatePathsIn(directory: string, depth: number): string[] {
   });
 }
 
-/** Without symbolic links: the container resolves them in its own root. */
+/** Lists a directory, skipping symlinks, which the container resolves inside its own root. */
 function entriesOf(directory: string): string[] {
   try {
     const entries = readdirSync(directory, { withFileTypes: true });

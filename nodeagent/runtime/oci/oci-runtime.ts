@@ -1,12 +1,11 @@
 /**
- * The `oci` driver: containers made by runc, each under its own conmon. One directory per container on
- * disk (bundle), one in the run directory (pid files), one exit file.
+ * The `oci` driver runs containers with runc, each supervised by its own conmon. A container has a bundle
+ * directory on disk, a directory under the run directory and an exit file:
  *
- *   <root>/c/<cid>/  config.json, root file system      <run>/c/<cid>/  pidfile, persist/oom, process.json
- *   <run>/runc/      runc's own state                   <run>/exits/<cid>
+ *   <root>/c/<cid>/  config.json, root file system     <run>/c/<cid>/  pidfile, persist/oom, process.json
+ *   <run>/runc/      runc's own state                  <run>/exits/<cid>
  *
- * Invariant: the bundle directory exists before anything else of a container does, and goes last, so
- * `list` never misses one.
+ * Invariant: the bundle directory is created first and deleted last, so `list` never misses a container.
  */
 import { randomUUID } from 'node:crypto';
 import { chmodSync, constants, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -50,18 +49,24 @@ import { chosenSeccomp } from './seccomp-choice.ts';
 
 export interface OciRuntimeOptions {
   rootDirectory: string;
-  /** Kept short: sockets below it must fit 108 characters. */
+  /**
+   * The directory for runtime state. It must be short, because Unix socket paths are limited to 108
+   * characters.
+   */
   runDirectory: string;
   logger: Logger;
-  /** Profiles of operators, by path; default `seccomp` below the root directory. */
+  /** The directory of Localhost seccomp profiles. Defaults to `seccomp` under the root directory. */
   seccompDirectory?: string;
   runc?: string;
   conmon?: string;
-  /** The runtime stops it when it closes. Absent: only the places that node-files.ts searches are masked. */
+  /**
+   * The background scan for private host files, stopped when the runtime closes. If unset, only files found
+   * by node-files.ts are masked.
+   */
   privateFiles?: PrivateFileScan;
 }
 
-/** Linux' number for it, which socat wants. */
+/** The numeric value of SOCK_SEQPACKET on Linux, as socat requires it. */
 const seqPacket = 5;
 const pollMs = 10;
 /** How long runc may take to start a command. */
@@ -106,7 +111,7 @@ export class OciRuntime implements Runtime {
     const tellsJoinedIds = await this.#runc.wantsJoinedIds();
     const surroundings = { ...files, host, devices, seccomp, tellsJoinedIds };
     const config = JSON.stringify(configJson({ ...spec, ...processes, mounts }, surroundings));
-    // It holds the environment, and with it perhaps secrets.
+    // Restrict the file's mode, because the environment may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });
     const refusal = await createUnderConmon({
       conmon: this.#options.conmon,
@@ -125,11 +130,12 @@ export class OciRuntime implements Runtime {
     return refusal;
   }
 
-  /** Everything a container has to itself on the node, the bundle first. */
+  /** Creates a container's directories on the node, starting with the bundle. */
   #makePlaces({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootPlaces {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
-    // The first process of a user namespace is nobody in particular to the node: it must get to its root.
+    // In a user namespace the init process is unprivileged on the host, so the path to its root must be
+    // world-searchable.
     for (const open of [bundle, mounts]) mkdirSync(open, { recursive: true, mode: 0o711 });
     for (const way of [this.#options.runDirectory, dirname(runDirectory)]) chmodSync(way, 0o711);
     const closed = [
@@ -164,7 +170,7 @@ export class OciRuntime implements Runtime {
   }
 
   async signal(cid: string, signal: Signal): Promise<void> {
-    // Fails only when nothing is left to be signalled.
+    // Ignore the result: `runc kill` fails only if the container has already exited.
     await this.#runc.call(['kill', cid, signal]);
   }
 
@@ -182,7 +188,7 @@ export class OciRuntime implements Runtime {
         signal,
         maxBytes: maxOutputBytes,
         env: toolEnvironment,
-        // runc passes a KILL on to nobody: the process in the container is killed by its own pid.
+        // runc cannot forward SIGKILL, so kill the process in the container by its own PID.
         kill: (pid) => killInside(cid, { pidFile, runc: identify(pid) }),
       });
     } finally {
@@ -195,9 +201,8 @@ export class OciRuntime implements Runtime {
     const holder = this.#holders.of(cid);
     const { exitCode, stderr } = await this.#runc.call(['delete', '--force', cid]);
     const identity = exitCode === 0 ? undefined : this.#identity(cid);
-    // Without its files nobody would know of it.
-    if (identity && isRunning(identity))
-      throw new Error(`container ${cid} cannot be killed: ${stderr.trim()}`);
+    // Keep the files of a container that is still running, or the agent would lose track of it.
+    if (identity && isRunning(identity)) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
     await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
     await removeTaskDirectory(this.#runDirectory(cid));
     await this.#exits.remove(cid);
@@ -207,14 +212,18 @@ export class OciRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = this.#identity(cid);
-    // How a container ended its conmon writes down a moment later, before it ends itself.
+    // conmon writes the exit file shortly after the container exits, so treat the container as running while
+    // conmon is alive.
     const isWatched = (identity && isRunning(identity)) || this.#wakeConmon(cid);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: await this.#wasOomKilled(cid, exit.exitCode) };
     return identity && isWatched ? { status: 'running', pid: identity.pid } : this.#askRunc(cid, isWatched);
   }
 
-  /** False if it has none any more. One that was stopped (SIGSTOP) would write nothing down, and never end. */
+  /**
+   * Sends SIGCONT to the container's conmon, since a stopped conmon would never record the exit. Returns
+   * false if conmon is not running.
+   */
   #wakeConmon(cid: string): boolean {
     try {
       const pid = readFileSync(join(this.#runDirectory(cid), 'conmon.pid'), 'utf8').trim();
@@ -238,14 +247,17 @@ export class OciRuntime implements Runtime {
   async exec(cid: string, request: ExecRequest): Promise<Command> {
     const { rootDirectory, runDirectory } = this.#options;
     const directory = join(runDirectory, 'x');
-    // What commands of an agent that was killed have left.
+    // On first use, delete exec files left by a previous agent process.
     this.#execsReady ??= rm(directory, { recursive: true, force: true });
     await this.#execsReady;
     const prepare = runcExec(join(rootDirectory, 'c'), this.#runc);
     return ExecProcess.start(cid, request, { prepare, directory, clock: systemClock });
   }
 
-  /** conmon's attach socket keeps messages apart (SOCK_SEQPACKET): node cannot connect to it, socat can. */
+  /**
+   * Attaches through conmon's socket. It is a SOCK_SEQPACKET socket, which Node.js does not support, so socat
+   * connects to it.
+   */
   async attach(cid: string, { stdin, tty }: AttachWish): Promise<Attachment> {
     const path = join(this.#socketDirectory, cid, 'attach').replaceAll(/[\\,:!]/g, '\\$&');
     const line = { command: 'socat', args: ['STDIO', `UNIX-CONNECT:${path},socktype=${seqPacket}`] };
@@ -259,7 +271,7 @@ export class OciRuntime implements Runtime {
   }
 
   async #control(cid: string, order: string): Promise<void> {
-    // Opening a fifo for writing must not wait for a reader: its conmon may be gone.
+    // Open the FIFO non-blocking, because conmon, its reader, may have exited.
     const flags = constants.O_WRONLY | constants.O_NONBLOCK;
     const control = await open(join(this.#bundle(cid), 'ctl'), flags);
     await control.write(order).finally(() => control.close());
@@ -273,7 +285,10 @@ export class OciRuntime implements Runtime {
     await Promise.all([this.#exits.close(), this.#options.privateFiles?.stop()]);
   }
 
-  /** The way that needs a process: before `process.json` is written, and when the process is gone. */
+  /**
+   * Gets the state from `runc state`. This slower path is used before `process.json` is written and after the
+   * process exits.
+   */
   async #askRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
     const { exitCode, stdout } = await this.#runc.call(['state', cid]);
     if (exitCode !== 0) return { status: 'absent' };
@@ -293,7 +308,10 @@ export class OciRuntime implements Runtime {
     }
   }
 
-  /** The mark alone means that some process was killed; only with 137 was it the container's first. */
+  /**
+   * Reports whether the main process was OOM-killed. conmon's marker is set for any process, so exit code 137
+   * is also required.
+   */
   async #wasOomKilled(cid: string, exitCode: number): Promise<boolean> {
     if (exitCode !== 137) return false;
     return access(join(this.#runDirectory(cid), 'persist', 'oom')).then(
@@ -320,8 +338,8 @@ export class OciRuntime implements Runtime {
 }
 
 /**
- * As soon as there is something to kill: runc alone killed too early leaves its command running. Its control group
- * tells that the pid still is the container's.
+ * Waits for an exec command's PID and kills it; killing runc too early would leave the command running.
+ * Checks the process's cgroup first, in case the PID was reused.
  */
 async function killInside(
   cid: string,

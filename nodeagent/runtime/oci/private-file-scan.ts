@@ -13,9 +13,9 @@ import { tryCommand } from '../../command.ts';
 export interface PrivateFileScanOptions {
   logger: Logger;
   clock?: Clock;
-  /** Default: /usr. */
+  /** The directory to scan. Defaults to /usr. */
   directory?: string;
-  /** Must be in a directory that only root can write. */
+  /** The file that caches the scan result. It must be in a directory that only root can write. */
   resultFile?: string;
 }
 
@@ -79,13 +79,19 @@ export class PrivateFileScan {
     else {
       this.#result = await this.#scan();
       await this.#save(this.#result).catch((error: unknown) =>
-        this.#options.logger.warn({ err: error }, 'cannot save the list of private files'),
+        this.#options.logger.warn(
+          { err: error },
+          'failed to save the list of private host files to mask in containers',
+        ),
       );
     }
     return this.#result;
   }
 
-  /** Zero for a result from the future: the clock was set back, so its age is unknown. */
+  /**
+   * Returns the time until a scan result expires. Returns zero for a future timestamp, which means that the
+   * clock was set back.
+   */
   #remainingMs({ startedAtMs }: ScanResult): number {
     const ageMs = this.#options.clock.now() - startedAtMs;
     return ageMs < 0 ? 0 : scanIntervalMs - ageMs;

@@ -1,10 +1,10 @@
 /**
- * Processes that the containers of a task share (`shareProcessNamespace`): what holds them together is a small container
- * beside them, as in Kubernetes, so that each of them may end by itself, and orphans are taken care of.
+ * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container. It
+ * owns the task's PID namespace, so that other containers can exit independently, and it reaps orphans.
  *
- *   <bundle>/holder   of each container that shares: the id of the holder
+ *   <bundle>/holder   in each sharing container's bundle: the ID of the holder
  *
- * Invariant: a holder is there as long as a container names it, and goes with the last.
+ * Invariant: a holder exists while any container references it, and is deleted with the last one.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -25,14 +25,14 @@ const nobody = 65_534;
 
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
-  /** None is made while it is looked at whether one can go. */
+  /** A lock that prevents creating a holder while another call decides whether to delete one. */
   readonly #turn = new InFlightLimit(1);
 
   constructor(options: ProcessHoldersOptions) {
     this.#options = options;
   }
 
-  /** The pid of the one that holds the processes of the container's task. */
+  /** Starts the task's holder container if it is not running, and returns its PID. */
   ensure(spec: ContainerSpec): Promise<{ pid: number } | Refusal> {
     const cid = `${basename(spec.cgroupPath)}${suffix}`.toLowerCase();
     return this.#turn.run(async () => {
@@ -45,12 +45,12 @@ export class ProcessHolders {
     });
   }
 
-  /** The holder of that container; asked before its bundle goes. */
+  /** Returns the ID of a container's holder. Must be called before the container's bundle is deleted. */
   of(cid: string): string | undefined {
     return existsSync(this.#mark(cid)) ? readFileSync(this.#mark(cid), 'utf8') : undefined;
   }
 
-  /** A container that named it is gone. */
+  /** Deletes a holder container if no container references it any more. */
   async release(holder: string | undefined): Promise<void> {
     if (holder === undefined) return;
     await this.#turn.run(async () => {
@@ -59,7 +59,7 @@ export class ProcessHolders {
     });
   }
 
-  /** All but the holders that some container names. */
+  /** Filters out the holder containers that are still referenced. */
   withoutHolders(cids: readonly string[]): string[] {
     const named = new Set(cids.map((cid) => this.of(cid)));
     return cids.filter((cid) => !named.has(cid));
@@ -69,7 +69,10 @@ export class ProcessHolders {
     return join(this.#options.rootDirectory, 'c', cid, 'holder');
   }
 
-  /** It has the users of the containers, who could not join it otherwise, and no rights among them. */
+  /**
+   * Returns the holder's spec. It has no capabilities, and uses the task's user namespace so that the
+   * containers can join it.
+   */
   #specOf(cid: string, { cgroupPath, networkNamespace, sharedProcesses }: ContainerSpec): ContainerSpec {
     const rootfs = join(this.#options.rootDirectory, 'holder');
     if (!existsSync(rootfs)) makeSkeleton(rootfs);

@@ -1,6 +1,6 @@
 /**
- * The root file system of one container: an overlay over an image's files, or a skeleton into which the
- * host's own directories are bound. What is written lies in the bundle; what is mounted, below the run directory.
+ * Builds a container's root file system: an overlay on an image, or a skeleton into which host directories
+ * are bind-mounted. Written files go to the bundle; mount points are under the run directory.
  */
 import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
@@ -10,24 +10,30 @@ import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
 import { type MappedMount, mountMapped } from './id-mapping.ts';
 
 export interface RootPlaces {
-  /** On the disk. */
+  /** The container's bundle directory, on persistent disk. */
   bundle: string;
-  /** Where things are mounted: every user may pass through the directories above it. */
+  /** The directory for mount points. Its parent directories must be world-searchable. */
   mounts: string;
   userRange: UserRange | undefined;
-  /** The container's users may not mount /sys, which shows a network that is not theirs. */
+  /**
+   * Whether /sys must be bind-mounted, because the container's user namespace does not own its network
+   * namespace.
+   */
   needsSysfs: boolean;
 }
 
-/** What config.json names: the path of the root, and the mounts from places where their owners are the container's. */
+/** The root path and the mounts for config.json. With a user namespace, the mount sources are idmapped. */
 export interface ContainerFiles {
   rootPath: string;
   mounts: BindMount[];
-  /** The node's /sys without what is mounted below it, such as the control groups of all. */
+  /** A mount of the host's /sys without its submounts, such as the host's cgroup tree. */
   sysfs?: string;
 }
 
-/** Everything that needs idmapped mounts gets them at once: each time costs three processes. */
+/**
+ * Prepares a container's root and mounts. All idmapped mounts are created in one call, because each call
+ * spawns three processes.
+ */
 export async function makeFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
   places: RootPlaces,
@@ -62,7 +68,10 @@ async function makeRoot(root: ContainerRoot, places: RootPlaces): Promise<string
     : makeSkeleton(join(places.bundle, 'rootfs'));
 }
 
-/** The same mounts from empty files and directories below `place`, made for them. */
+/**
+ * Creates an empty file or directory under `place` for each mount, and returns the mounts with these as their
+ * sources.
+ */
 async function mountPoints(mounts: readonly BindMount[], place: string): Promise<BindMount[]> {
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));
   for (const [index, { source: target }] of points.entries()) {
@@ -73,7 +82,7 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
   return points;
 }
 
-/** `image`: its files, with the owners they are to have. */
+/** Mounts the container's root overlay. `image` is the lower directory, already idmapped if necessary. */
 async function mountOverlay(image: string, { bundle, mounts, userRange }: RootPlaces): Promise<string> {
   const [upper, work, merged] = [join(bundle, 'upper'), join(bundle, 'work'), join(mounts, 'root')];
   for (const directory of [upper, work, merged]) await mkdir(directory, { mode: 0o755 });
@@ -90,7 +99,10 @@ const accounts = {
   group: 'root:x:0:\nnogroup:x:65534:\n',
 };
 
-/** Synchronous: two dozen small steps, each of which costs less than waiting in line for a thread. */
+/**
+ * Creates the empty root of a container without an image. Synchronous, because each small step is cheaper
+ * than a thread pool round trip.
+ */
 export function makeSkeleton(root: string): string {
   mkdirSync(root, { mode: 0o755 });
   for (const name of skeletonDirectories) mkdirSync(join(root, name), { mode: 0o755 });

@@ -1,18 +1,21 @@
 /**
- * runc as it is on this machine: where it is, which version it is, and how it is called.
+ * Locates and invokes the host's runc binary, and detects its version.
  *
- * Invariant: what it says of itself is never in the output of a container, nor of a command in one.
+ * Invariant: runc's own log messages never appear in the output of a container or an exec command.
  */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CommandOptions, type CommandOutcome, runCommand, tryCommand } from '../../command.ts';
 
-/** It takes the ids of a user namespace that it joins from there, and warns of being told them as well. */
+/**
+ * The first runc version that reads the ID mappings from a user namespace it joins, and warns if the config
+ * has them too.
+ */
 const readsJoinedIds = [1, 1, 11];
 
 export class Runc {
   readonly name: string;
-  /** Where it keeps its own state. */
+  /** runc's state directory (`--root`). */
   readonly root: string;
   #path: Promise<string> | undefined;
   #version: Promise<string> | undefined;
@@ -23,8 +26,8 @@ export class Runc {
   }
 
   /**
-   * Come before every command. While it keeps a log, its error output has the error alone, in plain words: no time
-   * and no warnings, which differ from version to version.
+   * The global flags for every runc command. With `--log` set, stderr contains only the error message,
+   * without the timestamps and warnings that vary between versions.
    */
   get flags(): string[] {
     return [`--root=${this.root}`, '--log=/dev/null'];
@@ -34,20 +37,23 @@ export class Runc {
     return tryCommand(this.name, [...this.flags, ...args], options);
   }
 
-  /** conmon wants a path, not a name. */
+  /** Returns the absolute path of runc, which conmon requires. */
   path(): Promise<string> {
     this.#path ??= findTool(this.name);
     return this.#path;
   }
 
-  /** `runc://1.1.5`. */
+  /** Returns the runtime name and version, such as `runc://1.1.5`. */
   async version(): Promise<string> {
     this.#version ??= runCommand(this.name, ['--version']);
     const [, name = 'runc', version = 'unknown'] = /^(\w+) version ([^\s+]+)/.exec(await this.#version) ?? [];
     return `${name}://${version}`;
   }
 
-  /** Whether config.json has to tell the ids of a user namespace that is there already. */
+  /**
+   * Reports whether this runc version needs ID mappings in config.json when joining an existing user
+   * namespace.
+   */
   async wantsJoinedIds(): Promise<boolean> {
     const version = /^runc:\/\/(\d+)\.(\d+)\.(\d+)/
       .exec(await this.version())

@@ -1,4 +1,4 @@
-/** Which filter of system calls a container gets: Gantry's own, one of the node's operator, or none. */
+/** Selects a container's seccomp profile: Gantry's default, a Localhost profile on the node, or none. */
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../../lib/errors.ts';
 import type { ContainerSecurity } from '../../task/container-security.ts';
@@ -9,11 +9,14 @@ import { defaultSeccomp, parseSeccomp, type SeccompProfile } from './seccomp-pro
 
 export interface SeccompPlace {
   host: HostFacts;
-  /** Profiles of operators, by path. */
+  /** The directory that contains Localhost seccomp profiles. */
   directory: string;
 }
 
-/** The profile to load; undefined for none, a refusal where a profile of the node's is not there. */
+/**
+ * Returns the profile to apply, undefined for Unconfined, or a CreateContainerError if a Localhost profile
+ * cannot be loaded.
+ */
 export async function chosenSeccomp(
   security: ContainerSecurity,
   { host, directory }: SeccompPlace,

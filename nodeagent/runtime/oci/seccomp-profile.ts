@@ -1,7 +1,7 @@
 /**
- * The system calls that containers may make. An allow-list: what is not named fails with EPERM, as if the
- * container lacked the right. After Docker's default profile, and stricter: no keys of the kernel (keyctl), no
- * io_uring, no namespaces and mounts for anybody.
+ * The default seccomp profile, an allowlist under which other system calls fail with EPERM. It is based on
+ * Docker's default profile but stricter: it blocks kernel keyrings (keyctl) and io_uring, and allows
+ * namespaces and mounts only with CAP_SYS_ADMIN.
  */
 import type { HostFacts } from './host-facts.ts';
 
@@ -61,7 +61,7 @@ const allowed = `
   uname unlink unlinkat utime utimensat utimensat_time64 utimes vfork wait4 waitid waitpid write writev
 `;
 
-/** Calls that need a capability to do harm are let through to whoever has it. */
+/** Additional system calls that are allowed if the container has the corresponding capability. */
 const withCapability: Record<string, string> = {
   CAP_SYS_CHROOT: 'chroot',
   CAP_SYS_TIME: 'settimeofday stime clock_settime clock_settime64 clock_adjtime clock_adjtime64',
@@ -80,9 +80,9 @@ const withCapability: Record<string, string> = {
 };
 
 const enosys = 38;
-/** CLONE_NEW*: a new process may not take new namespaces along. */
+/** The mask of CLONE_NEW* flags, used to stop clone() from creating namespaces. */
 const namespaceFlags = 0x7e020000;
-/** All but AF_ALG (38) and AF_VSOCK (40): the kernel's ciphers, and the machine this one runs on. */
+/** Allows all socket families except AF_ALG (38, kernel crypto) and AF_VSOCK (40, access to the VM host). */
 const openSockets = [
   { value: 38, op: 'SCMP_CMP_LT' },
   { value: 39, op: 'SCMP_CMP_EQ' },
@@ -90,13 +90,16 @@ const openSockets = [
 ];
 const plainPersonalities = [0, 8, 0x20000, 0x20008, 0xffffffff];
 
-/** 32-bit programs run too. The x32 ABI stays out: few kernels have it, and its part of the filter costs every start 5 ms. */
+/**
+ * Includes the 32-bit ABIs. x32 is omitted, because few kernels support it and it adds 5 ms to every
+ * container start.
+ */
 const architectures: Partial<Record<NodeJS.Architecture, string[]>> = {
   x64: ['SCMP_ARCH_X86_64', 'SCMP_ARCH_X86'],
   arm64: ['SCMP_ARCH_AARCH64', 'SCMP_ARCH_ARM'],
 };
 
-/** For a container with these capabilities. */
+/** Returns the default seccomp profile for a container with these capabilities. */
 export function defaultSeccomp(
   capabilities: readonly string[],
   { architecture }: Pick<HostFacts, 'architecture'>,
@@ -117,7 +120,8 @@ export function defaultSeccomp(
     const args = [{ index: 0, value: namespaceFlags, valueTwo: 0, op: 'SCMP_CMP_MASKED_EQ' }];
     syscalls.push({ names: ['clone'], action: 'SCMP_ACT_ALLOW', args });
   }
-  // Its flags lie in memory, where no filter can see them: libraries fall back on clone.
+  // seccomp cannot inspect clone3's flags, which are passed in memory. ENOSYS makes libraries fall back to
+  // clone.
   syscalls.push({ names: ['clone3'], action: 'SCMP_ACT_ERRNO', errnoRet: enosys });
   return {
     defaultAction: 'SCMP_ACT_ERRNO',
@@ -127,11 +131,11 @@ export function defaultSeccomp(
   };
 }
 
-/** A profile of an operator, in Docker's or OCI's form. Throws an Error that says what is wrong with it. */
+/** Parses a Localhost seccomp profile in Docker or OCI format. Throws if it is invalid. */
 export function parseSeccomp(text: string): SeccompProfile {
   const { defaultAction, defaultErrnoRet, architectures: named, syscalls } = JSON.parse(text);
   if (typeof defaultAction !== 'string' || !Array.isArray(syscalls))
-    throw new Error('has no defaultAction, or no syscalls');
+    throw new Error('the profile must have a defaultAction and a syscalls list');
   return {
     defaultAction,
     ...(typeof defaultErrnoRet === 'number' ? { defaultErrnoRet } : {}),

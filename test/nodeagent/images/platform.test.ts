@@ -44,7 +44,7 @@ describe('of an image for many machines', () => {
   it('none for this machine is an error that says what there is', () => {
     const others = ['linux/s390x', 'windows/amd64', 'linux/amd64/v4', 'unknown/unknown'].map(entry);
     expect(() => manifestsForHere(others, machine('amd64', v3))).toThrow(
-      /not made for linux\/\S+, only for linux\/s390x, windows\/amd64, linux\/amd64\/v4$/,
+      /not available for linux\/\S+, only for linux\/s390x, windows\/amd64, linux\/amd64\/v4$/,
     );
   });
 });

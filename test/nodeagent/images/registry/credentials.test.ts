@@ -71,7 +71,7 @@ describe('a pull secret', () => {
     ['[', 'JSON'],
     ['null', 'Docker'],
     ['{"auths": 7}', 'auths'],
-    ['{"auths": {"r.example": {"auth": "bm8gY29sb24="}}}', 'auths[r.example] has an auth'],
+    ['{"auths": {"r.example": {"auth": "bm8gY29sb24="}}}', 'auths[r.example] has an invalid "auth" value'],
     ['{"auths": {"r.example": {}}, "credsStore": "desktop"}', 'credential store "desktop"'],
     ['{"credHelpers": {"r.example": "ecr-login"}}', 'credential store "ecr-login"'],
   ])('%j is refused', (text, problem) => {

@@ -82,8 +82,8 @@ describe('the registries file', () => {
   it('is warned of where it has fields that nobody knows', () => {
     const { warnings } = registriesOf({ mirror: {}, configs: { a: { tls: { cafile: 'x' } } } });
     expect(warnings).toEqual([
-      'mirror is not known and was left out: did you mean mirrors?',
-      'configs[a].tls.cafile is not known and was left out: did you mean ca_file?',
+      'mirror is an unknown field and was ignored: did you mean mirrors?',
+      'configs[a].tls.cafile is an unknown field and was ignored: did you mean ca_file?',
     ]);
   });
 
@@ -100,7 +100,7 @@ describe('the registries file', () => {
       { configs: { a: { tls: { insecure_skip_verify: 'maybe' } } } },
       'insecure_skip_verify must be true or false',
     ],
-    [{ configs: { a: { auth: { auth: 'bm8gY29sb24=' } } } }, 'configs[a].auth has an auth'],
+    [{ configs: { a: { auth: { auth: 'bm8gY29sb24=' } } } }, 'configs[a].auth has an invalid "auth" value'],
   ])('that says %j is refused with the place', (content, problem) => {
     expect(() => registriesOf(content)).toThrow(problem);
   });

@@ -155,7 +155,7 @@ describe('a redirect', () => {
     const host = await listening(({ url = '' }, response) =>
       response.writeHead(302, { location: url }).end(),
     );
-    await expect(manifestFrom(host)).rejects.toThrow('redirects for ever');
+    await expect(manifestFrom(host)).rejects.toThrow('redirected more than 10 times');
   });
 });
 
