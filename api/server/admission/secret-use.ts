@@ -1,8 +1,10 @@
 /**
- * Controllers and proxies read the Secrets that objects name with their own permissions. So that they do not lend these, a user
- * who adds such a reference, or changes where the Secret is sent, needs `get` on the Secret.
+ * Controllers and proxies use their own permissions to read the Secrets that objects reference. To prevent
+ * privilege escalation through them, a user who adds such a reference, or changes where the Secret is sent,
+ * needs `get` permission on the Secret.
  *
- * Secrets that a task mounts are not checked: as in Kubernetes, permission to run tasks in a namespace includes its Secrets.
+ * Secrets that a task mounts are not checked: as in Kubernetes, permission to run tasks in a namespace
+ * implies access to its Secrets.
  */
 import type { NotifyRule } from '../../kinds/alerts/notify.ts';
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
@@ -20,14 +22,19 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import { jobSpecsOf } from './job-specs.ts';
 
 interface SecretUse {
-  /** In the namespace of the object, or in kube-system if the object has none. */
+  /**
+   * The name of the Secret. It is in the object's namespace, or in kube-system for a cluster-scoped object.
+   */
   name: string;
   field: string;
-  /** Where the contents of the Secret are sent, if they leave the cluster. */
+  /** The URL to which the Secret's contents are sent, if they leave the cluster. */
   url?: string | undefined;
 }
 
-/** Throws ApiError Forbidden. */
+/**
+ * Throws ApiError Forbidden if the write adds or redirects a reference to a Secret that the user may not
+ * read.
+ */
 export function admitSecretUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);
   const find = finders.get(kind);
@@ -43,7 +50,7 @@ export function admitSecretUse({ user, served, backend }: Call, object: AnyObjec
     const { group, plural } = served.kind;
     throw new ApiError(
       'Forbidden',
-      `${qualified(served.kind)} ${JSON.stringify(objectName)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot get Secret ${JSON.stringify(name)} in namespace ${JSON.stringify(namespace)}; naming a Secret here requires the permission to read it`,
+      `${qualified(served.kind)} ${JSON.stringify(objectName)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot get Secret ${JSON.stringify(name)} in namespace ${JSON.stringify(namespace)}; referencing a Secret in this field requires permission to read it`,
       { group, kind: plural, name: objectName },
     );
   }
@@ -70,7 +77,10 @@ const ofIngress: Finder = (object, { cache }) =>
     ({ secretName: name }, index) => (name ? [{ name, field: `spec.tls[${index}].secretName` }] : []),
   );
 
-/** A Secret in another namespace is authorized by a ReferenceGrant there. */
+/**
+ * Finds the TLS Secrets that a Gateway references in its own namespace. References to other namespaces are
+ * authorized by ReferenceGrants instead.
+ */
 const ofGateway: Finder = (object, { cache }) => {
   const { metadata, spec } = object as unknown as Gateway;
   const gatewayClass = cache.kind(names.GatewayClass).get(spec.gatewayClassName)?.parse();

@@ -1,9 +1,11 @@
 /**
- * Kubernetes' Pod Security Standards for tasks: what each level refuses, with the field that is in the way. Pure.
+ * The Kubernetes Pod Security Standards, applied to tasks. Reports the violations of each level with the
+ * offending field. Pure functions.
  *
- * Two things differ from Kubernetes (docs/design/0007). Tasks share the network of their node by default, so `baseline` allows
- * that, and only `restricted` or a label forbids it. And what `restricted` wants written in Kubernetes (no privilege escalation,
- * a seccomp profile) is what a task gets here when it says nothing.
+ * There are two differences from Kubernetes (docs/design/0007). First, tasks use the host network by default,
+ * so `baseline` allows it; only `restricted` or a namespace label forbids it. Second, `restricted` does not
+ * require a task to explicitly disable privilege escalation or set a seccomp profile, because both are the
+ * defaults in Gantry.
  */
 import { capabilityName } from '../../kinds/tasks/linux-names.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
@@ -18,7 +20,7 @@ type Spec = Pick<
   'containers' | 'initContainers' | 'ephemeralContainers' | 'securityContext' | 'volumes' | 'hostNetwork'
 >;
 
-/** What baseline lets a container add. */
+/** The Linux capabilities that the baseline level allows a container to add. */
 const harmlessCapabilities = new Set(
   (
     'AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID ' +
@@ -26,7 +28,10 @@ const harmlessCapabilities = new Set(
   ).split(' '),
 );
 
-/** `path`: where the spec stands in its object. */
+/**
+ * Returns the violations of a security level in a task spec. `path` is the field path of the spec within its
+ * object.
+ */
 export function securityViolations(level: SecurityLevel, spec: Spec, path: string): Cause[] {
   if (level === 'privileged') return [];
   const restricted = level === 'restricted';
@@ -36,7 +41,7 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
         ? [
             violation(
               `${path}.volumes[${index}].hostPath`,
-              "files of the node are not allowed; without an image, a container sees those of 'gantry up --mount'",
+              "hostPath volumes are not allowed; containers without an image can access the host paths shared with 'gantry up --mount'",
             ),
           ]
         : [],
@@ -49,7 +54,10 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
   ];
 }
 
-/** A fixed `hostPort` counts too: it redirects that port of the node to the task, whatever listens there. */
+/**
+ * Returns the fields of a task spec that use the host network. A fixed `hostPort` counts too, because it
+ * redirects that node port to the task even if another process listens on it.
+ */
 export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
   const ports = containersOf(spec, path).flatMap(([{ ports = [] }, field]) =>
     ports.flatMap(({ hostPort }, index) =>
@@ -102,14 +110,17 @@ function restrictedViolations(
     ...(allowPrivilegeEscalation ? [violation(`${path}.allowPrivilegeEscalation`, 'must be false')] : []),
     ...((own.runAsNonRoot ?? common.runAsNonRoot) === true
       ? []
-      : [violation(`${path}.runAsNonRoot`, 'must be true, here or for the whole task')]),
+      : [
+          violation(
+            `${path}.runAsNonRoot`,
+            'must be true, either on the container or in the task-level securityContext',
+          ),
+        ]),
     ...((own.runAsUser ?? common.runAsUser) === 0 ? [violation(`${path}.runAsUser`, 'must not be 0')] : []),
     ...(drop.map(capabilityName).includes('ALL')
       ? []
       : [violation(`${path}.capabilities.drop`, 'must include ALL')]),
-    ...(added.length > 0
-      ? [violation(`${path}.capabilities.add`, 'may include NET_BIND_SERVICE alone')]
-      : []),
+    ...(added.length > 0 ? [violation(`${path}.capabilities.add`, 'may only include NET_BIND_SERVICE')] : []),
   ];
 }
 

@@ -1,7 +1,7 @@
 /**
- * The addresses of services, and their ports on nodes (node-ports.ts): allotted on creation from the service ranges, one of each IP family
- * that the service has, kept over updates, checked when the user chose them. That nobody else has the same is seen to by claims
- * (claims.ts).
+ * Allocates the cluster IPs and node ports (node-ports.ts) of Services. On creation, a Service gets one
+ * address from the service range for each of its IP families. Addresses are preserved across updates, and
+ * user-specified addresses are validated. Uniqueness across Services is enforced by claims (claims.ts).
  */
 
 import {
@@ -24,7 +24,9 @@ import { invalidError } from '../schema/field-errors.ts';
 import { admitExternalAddresses } from './external-addresses.ts';
 import { wantsNodePort, withNodePorts } from './node-ports.ts';
 
-/** Whether the draft leaves it to the server which address or which ports it gets. */
+/**
+ * Returns whether the object is a Service that leaves a cluster IP or a node port for the server to allocate.
+ */
 export function wantsAllotment(kind: AnyKind, draft: AnyObject): boolean {
   if (kindId(kind) !== kindId(names.Service)) return false;
   const { spec = {} } = draft as unknown as { spec?: Partial<Service['spec']> };
@@ -33,7 +35,11 @@ export function wantsAllotment(kind: AnyKind, draft: AnyObject): boolean {
   return (type !== 'ExternalName' && (clusterIP === '' || wantsSecond)) || wantsNodePort(spec);
 }
 
-/** Gives the service its addresses and ports. Throws ApiError Forbidden for addresses outside of the cluster that its writer may not use, Invalid for an address outside the ranges, InsufficientStorage when all are taken. */
+/**
+ * Allocates the Service's cluster IPs and node ports. Throws ApiError Forbidden for external IPs that the
+ * user may not use, Invalid for a cluster IP outside the service ranges, and InsufficientStorage if a range
+ * is exhausted.
+ */
 export function admitService(call: Call, object: AnyObject, old?: AnyObject): void {
   admitExternalAddresses(call, object, old);
   const { backend, served } = call;
@@ -54,7 +60,8 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
       : families.ipFamilies.map(
           (family, index) => clusterIPs[index] ?? freeAddress(backend, ranges.get(family)),
         );
-  // Another spec: a draft that is tried again still says what was asked for.
+  // Assign a new spec instead of mutating the submitted one, so that a retry of the write starts from the
+  // user's original request.
   object.spec = {
     ...withNodePorts(backend, spec, before),
     ...families,
@@ -67,7 +74,7 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
     if (before?.clusterIPs?.[index] === address || (range && isInRange(range, address))) continue;
     const where = range
       ? `, ${addressText(range.base)} to ${addressText(range.base + range.size - 1n)}`
-      : ': the cluster has none of its IP family';
+      : ': the cluster has no service range for this IP family';
     throw invalidError(served.kind, object.metadata.name, [
       {
         field: 'spec.clusterIPs',
@@ -78,23 +85,36 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
   }
 }
 
-/** So many are more than anybody has services; ranges of IPv6 have more. */
+/**
+ * The maximum number of addresses of a range that are considered for allocation. IPv6 ranges can be larger,
+ * but no cluster has this many Services.
+ */
 const mostAddresses = 2 ** 32;
 
-/** One that no service known here has, from a random place on, so that servers seldom choose the same. */
+/**
+ * Returns a cluster IP that no cached Service uses. The search starts at a random address, so that concurrent
+ * API servers rarely choose the same one.
+ */
 function freeAddress({ cache, random }: Call['backend'], range: AddressRange | undefined): string {
-  if (!range) throw new ApiError('InsufficientStorage', 'the cluster has no range for such an address');
+  if (!range)
+    throw new ApiError(
+      'InsufficientStorage',
+      'cannot allocate a cluster IP: the cluster has no service range for the requested IP family',
+    );
   const taken = new Set<string>();
   for (const service of cache.kind(names.Service).list())
     for (const address of service.fact(addressesOf)) taken.add(address);
-  // Neither the range's own name nor its broadcast address.
+  // Exclude the network address and the broadcast address of the range.
   const usable = Math.min(Number(range.size) - 2, mostAddresses);
   const start = Math.floor(random.next() * usable);
   for (let step = 0; step < usable; step++) {
     const address = addressText(range.base + 1n + BigInt((start + step) % usable));
     if (!taken.has(address)) return address;
   }
-  throw new ApiError('InsufficientStorage', 'every address of the service range is taken');
+  throw new ApiError(
+    'InsufficientStorage',
+    'cannot allocate a cluster IP: all addresses in the service range are in use',
+  );
 }
 
 function addressesOf({ spec }: AnyObject): readonly string[] {

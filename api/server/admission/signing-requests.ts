@@ -1,4 +1,7 @@
-/** Requests for certificates: who asks is who sent them, and only who may approve for a signer does so. */
+/**
+ * Admission for CertificateSigningRequests: records the authenticated user as the requester, and requires
+ * permission on the signer to approve or sign a request.
+ */
 import {
   almightyGroups,
   forbiddenGroup,
@@ -14,7 +17,10 @@ import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { nodeNameOf } from '../user.ts';
 
-/** A new one. Whatever it says of the user is replaced. */
+/**
+ * Admits a new CertificateSigningRequest. Overwrites any client-supplied username, groups and UID with those
+ * of the authenticated user.
+ */
 export function admitSigningRequest(call: Call, object: AnyObject): void {
   const { user } = call;
   vouchFor(object.metadata, hostsOf(call));
@@ -25,8 +31,9 @@ export function admitSigningRequest(call: Call, object: AnyObject): void {
 }
 
 /**
- * The name of the node that asks, and the address that it asks from. Not those by which clients know this server, as behind a
- * proxy: a certificate for them would do to pass for it.
+ * Returns the hosts that the API server attests for a requesting node: its node name and its source address.
+ * Hosts in the API server's own certificate are excluded (the source address can be one of these behind a
+ * proxy), because a certificate for them would let the node impersonate the API server.
  */
 function hostsOf({ user, request, backend }: Call): string[] {
   const node = nodeNameOf(user);
@@ -37,8 +44,9 @@ function hostsOf({ user, request, backend }: Call): string[] {
 }
 
 /**
- * As Kubernetes' CertificateSubjectRestriction. The request is not taken apart: in all texts that a certificate can have, the
- * name of the group stands as it is, or in two bytes a letter.
+ * Rejects a client certificate request for a superuser group, like the Kubernetes
+ * CertificateSubjectRestriction plugin. It searches the DER bytes instead of parsing them: every string type
+ * allowed in a certificate encodes the group name either as ASCII or as two bytes per character.
  */
 function refuseAlmighty({ signerName, request }: Record<string, unknown>): void {
   if (signerName !== kubernetesSigners.client) return;
@@ -51,7 +59,10 @@ function refuseAlmighty({ signerName, request }: Record<string, unknown>): void 
   if (group !== undefined) throw new ApiError('Forbidden', forbiddenGroup(group));
 }
 
-/** A change of one that is there. What this server has vouched for stays as it is. */
+/**
+ * Admits an update to a CertificateSigningRequest. The hosts that the API server attested at creation cannot
+ * be changed.
+ */
 export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject): void {
   vouchFor(object.metadata, vouchedHosts(old.metadata));
   const { subresource } = call.path;
@@ -59,7 +70,10 @@ export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject
   if (subresource === 'status') requireSigner(call, old, 'sign');
 }
 
-/** `verb`: what the signer's users may do: approve requests, or sign them. */
+/**
+ * Throws ApiError Forbidden unless the user has the `approve` or `sign` permission (`verb`) on the request's
+ * signer.
+ */
 function requireSigner(call: Call, object: AnyObject, verb: 'approve' | 'sign'): void {
   const { signerName } = (object as unknown as SigningRequest).spec;
   if (maySign(call, signerName, verb)) return;

@@ -1,4 +1,4 @@
-/** The NodeClient of a real server: HTTPS to the agent with the API server's own client certificate. */
+/** The production NodeClient: connects to node agents over HTTPS with the API server's client certificate. */
 
 import type { IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest } from 'node:https';
@@ -8,7 +8,7 @@ import { openAgentStream } from './agent-stream.ts';
 import type { NodeClient } from './node-client.ts';
 
 export interface AgentClientOptions {
-  /** PEM. */
+  /** The API server's PEM-encoded client certificate. `key` and `ca` are also PEM. */
   cert: string;
   key: string;
   ca: string;
@@ -17,7 +17,7 @@ export interface AgentClientOptions {
 const connectTimeoutMs = 5000;
 
 export interface AgentClient extends NodeClient {
-  /** For new connections. */
+  /** Replaces the TLS credentials that are used for new connections. */
   renew(options: AgentClientOptions): void;
   close(): void;
 }
@@ -28,9 +28,9 @@ export function createAgentClient(identity: AgentClientOptions): AgentClient {
   let agent = agentWith(identity);
   return {
     renew(renewed) {
-      // Checked here: an agent would fail at its first request.
+      // Validate the credentials now; `https.Agent` would only fail on its first request.
       createSecureContext(renewed);
-      // Streams on connections of the former agent go on until they end.
+      // The previous `https.Agent` is not destroyed, so its open streams continue until they finish.
       agent = agentWith(renewed);
     },
     async stream(url, signal, body) {
@@ -50,12 +50,12 @@ function ask(
   const method = body ? 'POST' : 'GET';
   return new Promise((resolve, reject) => {
     const request = httpsRequest(url, { method, agent, signal, timeout: connectTimeoutMs }, (response) => {
-      // A log that is followed may be silent for hours.
+      // Disable the idle timeout, because a followed log may produce no output for hours.
       request.setTimeout(0);
       resolve(response);
     });
     request.once('timeout', () =>
-      request.destroy(new Error(`no answer within ${connectTimeoutMs / 1000} s`)),
+      request.destroy(new Error(`no response within ${connectTimeoutMs / 1000} s`)),
     );
     request.once('error', (error) => reject(unreachable(url, error)));
     request.end(body);

@@ -1,4 +1,4 @@
-/** What a node agent says when it refuses, and what is said when it says nothing. */
+/** Converts a node agent's error responses and connection failures into ApiErrors. */
 import type { IncomingMessage } from 'node:http';
 import { ApiError } from '../../meta/api-error.ts';
 
@@ -13,7 +13,10 @@ export function unreachable({ host }: URL, error: Error): ApiError {
   );
 }
 
-/** Agents answer with a v1.Status; anything else is told by its HTTP code. */
+/**
+ * Converts a node agent's error response into an ApiError. The body is normally a v1.Status; otherwise the
+ * error is derived from the HTTP status code.
+ */
 export async function agentError(response: IncomingMessage): Promise<ApiError> {
   let text = '';
   for await (const chunk of response) {
@@ -24,6 +27,9 @@ export async function agentError(response: IncomingMessage): Promise<ApiError> {
   try {
     return ApiError.fromStatus(JSON.parse(text) as object, code);
   } catch {
-    return ApiError.fromStatus({ message: text.slice(0, 1000) || `the node agent answered ${code}` }, code);
+    return ApiError.fromStatus(
+      { message: text.slice(0, 1000) || `the node agent responded with HTTP status ${code}` },
+      code,
+    );
   }
 }

@@ -1,4 +1,4 @@
-/** The API server's end of a stream to a node agent. */
+/** Opens WebSocket streams from the API server to a node agent. */
 import type { IncomingMessage } from 'node:http';
 import type { Agent } from 'node:https';
 import WebSocket from 'ws';
@@ -7,7 +7,10 @@ import { agentError, unreachable } from './agent-error.ts';
 
 const handshakeTimeoutMs = 10_000;
 
-/** Resolves with an open stream, paused. Throws ApiError ServiceUnavailable, or what the agent's Status says. */
+/**
+ * Resolves with an open, paused WebSocket. Rejects with ApiError ServiceUnavailable if the agent is
+ * unreachable, or with the error that the agent returned.
+ */
 export function openAgentStream(
   agent: Agent,
   url: URL,

@@ -1,8 +1,9 @@
 /**
- * Calls of servers that extend the API: webhooks of admission and of conversion, aggregated API servers. A server behind
- * a service is reached through the agent of a node that runs one of its tasks. Only objects of the cluster's scope say
- * where such a server is, no redirect is followed, and a service leads to nothing but tasks: so nobody else can make this
- * server connect to an address.
+ * The client for servers that extend the API: admission webhooks, conversion webhooks and aggregated API
+ * servers. A server behind a Service is reached through the agent of a node that runs one of its tasks.
+ *
+ * To prevent server-side request forgery, only cluster-scoped objects can specify such a server, redirects
+ * are not followed, and a Service resolves only to tasks.
  */
 import type { IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest, type RequestOptions } from 'node:https';
@@ -30,7 +31,10 @@ export interface Question {
 export class ExtensionClient {
   readonly #reach: Reach;
   readonly #clock: Clock;
-  /** Keeps connections to servers with an address, apart by address and authority. */
+  /**
+   * The connection pool for webhooks that are configured by URL. Connections are pooled separately per
+   * address and CA.
+   */
   readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: 8, timeout: 30_000 });
 
   constructor({ clock, ...reach }: Reach & { clock: Clock }) {
@@ -42,7 +46,10 @@ export class ExtensionClient {
     this.#agent.destroy();
   }
 
-  /** Posts JSON and resolves with the JSON of the answer. Throws Error, in the words of Kubernetes where it has any. */
+  /**
+   * POSTs a JSON body and resolves with the decoded JSON response. Errors use the same messages as Kubernetes
+   * where it has an equivalent.
+   */
   async ask(config: ClientConfig, { body, timeoutMs, signal }: Question): Promise<unknown> {
     const url = urlOf(config, timeoutMs);
     const limit = new AbortController();
@@ -78,7 +85,10 @@ export class ExtensionClient {
     return { createConnection: () => secure };
   }
 
-  /** A connection to one of the tasks behind the service. Throws ApiError NotFound or ServiceUnavailable. */
+  /**
+   * Opens a connection to one of the tasks behind the Service. Throws ApiError NotFound or
+   * ServiceUnavailable.
+   */
   async connect(
     { namespace, name, port }: { namespace: string; name: string; port: number },
     signal: AbortSignal,
@@ -90,7 +100,7 @@ export class ExtensionClient {
   }
 }
 
-/** With the time it has, as Kubernetes tells it. */
+/** Returns the webhook's URL, with the timeout as a query parameter, as in Kubernetes. */
 function urlOf({ url = '', service }: ClientConfig, timeoutMs: number): URL {
   const asked = new URL(
     service ? `https://${service.name}.${service.namespace}.svc:${service.port}${service.path ?? '/'}` : url,
@@ -110,7 +120,7 @@ function exchange(url: URL, options: RequestOptions, body: Buffer): Promise<Answ
       readBytes(response).then((bytes) => resolve({ response, bytes }), reject);
     });
     sent.once('error', (error: NodeJS.ErrnoException) => {
-      // The server may have closed a connection that was kept, a moment before it was used again.
+      // Retry on a new connection if the server closed the keep-alive connection just before it was reused.
       const isStale = sent.reusedSocket && error.code === 'ECONNRESET';
       if (isStale) exchange(url, { ...options, agent: false }, body).then(resolve, reject);
       else reject(error);
@@ -124,19 +134,19 @@ async function readBytes(response: IncomingMessage): Promise<Buffer> {
   let size = 0;
   for await (const chunk of response) {
     size += (chunk as Buffer).length;
-    if (size > maxBodyBytes) throw new Error(`the answer is larger than ${maxBodyBytes} bytes`);
+    if (size > maxBodyBytes) throw new Error(`the response is larger than ${maxBodyBytes} bytes`);
     chunks.push(chunk as Buffer);
   }
   return Buffer.concat(chunks);
 }
 
-/** The server was reached, and did not answer the question. */
+/** The server was reached, but responded with an error status or an undecodable body. */
 class Refused extends Error {}
 
 function readAnswer({ statusCode = 0 }: IncomingMessage, bytes: Buffer): unknown {
   if (statusCode === 404) throw new Refused('the server could not find the requested resource');
   if (statusCode >= 300 && statusCode < 400)
-    throw new Refused(`the server answered ${statusCode}: redirects are not followed`);
+    throw new Refused(`the server responded with HTTP status ${statusCode}: redirects are not followed`);
   if (statusCode < 200 || statusCode >= 300)
     throw new Refused(
       `an error on the server (${JSON.stringify(bytes.toString('utf8', 0, maxShownBytes))}) has prevented the request from succeeding`,
@@ -144,6 +154,6 @@ function readAnswer({ statusCode = 0 }: IncomingMessage, bytes: Buffer): unknown
   try {
     return decodeJson(bytes);
   } catch (error) {
-    throw new Refused(`the answer cannot be read: ${messageOf(error)}`);
+    throw new Refused(`cannot decode the response: ${messageOf(error)}`);
   }
 }

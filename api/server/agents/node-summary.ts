@@ -1,6 +1,6 @@
 /**
- * What agents say their nodes and tasks use (GET /stats/summary), kept for a few seconds so that many who
- * look cost an agent one answer.
+ * Fetches node and task resource usage from node agents (GET /stats/summary). Results are cached for a few
+ * seconds, so that many clients cause only one request to each agent.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -10,7 +10,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { agentAddress } from './agent-address.ts';
 import type { NodeClient } from './node-client.ts';
 
-/** The part of kubelet's summary that is asked for. */
+/** The subset of the kubelet Summary API that the API server uses. */
 export interface NodeSummary {
   node: Partial<Usage>;
   pods: (Partial<Usage> & {
@@ -22,7 +22,9 @@ export interface NodeSummary {
 export interface Usage {
   cpu: { time: string; usageNanoCores?: number; windowMs?: number };
   memory: { workingSetBytes: number };
-  /** Bytes a second; not kubelet's. */
+  /**
+   * Disk and network throughput in bytes per second. This field is a Gantry extension to the kubelet format.
+   */
   rates?: { disk?: number; network?: number };
 }
 
@@ -42,7 +44,10 @@ export class NodeSummaries {
     this.#logger = logger;
   }
 
-  /** Undefined when the agent does not answer in time, or measures nothing: others are told all the same. */
+  /**
+   * Returns the node's usage summary, or undefined if the agent times out or has no metrics, so that one
+   * failing node does not fail a query for many.
+   */
   of(node: Node): Promise<NodeSummary | undefined> {
     const { name } = node.metadata;
     const kept = this.#kept.get(name);
@@ -55,12 +60,17 @@ export class NodeSummaries {
 
   async #ask(node: Node): Promise<NodeSummary | undefined> {
     const late = new AbortController();
-    const timer = this.#clock.after(deadlineMs, () => late.abort(new Error('no answer in time')));
+    const timer = this.#clock.after(deadlineMs, () =>
+      late.abort(new Error('the node agent did not respond in time')),
+    );
     try {
       const url = new URL(`${agentAddress(node)}/stats/summary`);
       return JSON.parse(await textOf(await this.#client.stream(url, late.signal)));
     } catch (error) {
-      this.#logger.debug({ node: node.metadata.name, err: error }, 'the agent tells no usage');
+      this.#logger.debug(
+        { node: node.metadata.name, err: error },
+        'cannot fetch resource usage from the node agent',
+      );
       return undefined;
     } finally {
       timer.cancel();
@@ -73,7 +83,8 @@ async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
   let bytes = 0;
   for await (const chunk of stream) {
     bytes += chunk.length;
-    if (bytes > maxBytes) throw new ApiError('InternalError', 'the summary is too long');
+    if (bytes > maxBytes)
+      throw new ApiError('InternalError', "the node agent's usage summary exceeds the size limit");
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();

@@ -1,4 +1,7 @@
-/** Objects of a custom kind from one version to another, by the webhook that its definition names. */
+/**
+ * Converts custom resources between API versions by calling the conversion webhook of their
+ * CustomResourceDefinition.
+ */
 
 import { messageOf } from '../../../lib/errors.ts';
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -11,7 +14,10 @@ import { newUid } from '../objects/object-lifecycle.ts';
 import type { ExtensionClient } from './extension-client.ts';
 
 const patienceMs = 30_000;
-/** Of one review: what comes back must be small enough to be read. */
+/**
+ * The approximate size limit of the objects in one ConversionReview, which keeps the webhook's response below
+ * the maximum body size.
+ */
 const maxBytes = 1024 * 1024;
 
 interface Converter {
@@ -21,7 +27,10 @@ interface Converter {
   signal: AbortSignal;
 }
 
-/** In their order. Throws ApiError InternalError in the words of Kubernetes. */
+/**
+ * Converts the objects in batches and returns them in the same order. Throws ApiError InternalError with the
+ * same messages as Kubernetes.
+ */
 export async function convertObjects(
   converter: Converter,
   objects: readonly AnyObject[],
@@ -72,7 +81,7 @@ async function convertSome(
     if (wrong !== undefined) throw fail(`returned invalid object${wrong}`);
     const { labels, annotations } = object.metadata;
     const { labels: _labels, annotations: _annotations, ...kept } = objects[index]!.metadata;
-    // Of the metadata, these alone may change.
+    // Labels and annotations are the only metadata that a conversion webhook may change.
     return {
       ...object,
       metadata: { ...kept, ...(labels ? { labels } : {}), ...(annotations ? { annotations } : {}) },

@@ -1,4 +1,7 @@
-/** Connections to ports of tasks, through the agents of their nodes: by the task, or by the service in front of it. */
+/**
+ * Opens connections to task ports through the agent of the task's node. The target is either a task or a
+ * Service that selects tasks.
+ */
 import type { WebSocket } from 'ws';
 import type { Random } from '../../../lib/random.ts';
 import { names } from '../../kinds/names.ts';
@@ -15,7 +18,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import { agentAddress } from './agent-address.ts';
 import type { NodeClient } from './node-client.ts';
 
-/** What is needed of the server to reach tasks. */
+/** The API server dependencies that are needed to connect to tasks. */
 export interface Reach {
   cache: WatchCache;
   nodeClient: NodeClient | undefined;
@@ -27,15 +30,16 @@ export interface TaskPort {
   port: number;
 }
 
-/** One of an agent's routes for a task, or for one of its containers. */
+/** A node agent endpoint for a task, or for one of its containers. */
 export interface TaskRoute {
   route: 'logs' | 'exec' | 'attach' | 'portforward' | 'messages';
   container?: string;
 }
 
 /**
- * `https://AGENT/ROUTE/NAMESPACE/NAME[/CONTAINER]?uid=UID`. The API server calls agents with its own certificate, so no
- * segment may lead to another path. Throws ApiError BadRequest for one that could.
+ * Returns `https://AGENT/ROUTE/NAMESPACE/NAME[/CONTAINER]?uid=UID`. Throws ApiError BadRequest for a segment
+ * that could cause path traversal, which would be dangerous because the API server calls agents with its own
+ * credentials.
  */
 export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: TaskRoute): URL {
   const { namespace = '', name = '', uid = '' } = metadata;
@@ -50,8 +54,9 @@ export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: 
 }
 
 /**
- * The task's URL on the agent of its own node. The address comes from the Node's status, which only that agent can
- * write. `what` completes the error for a task without a node: "it has no logs".
+ * Returns the URL of a task's endpoint on the agent of its node. The address comes from the Node's status,
+ * which only that agent can write. `what` names the requested resource, such as "logs", in the error for an
+ * unscheduled task.
  */
 export function agentUrl(
   { cache }: Pick<Reach, 'cache'>,
@@ -75,7 +80,7 @@ export function portUrl(reach: Pick<Reach, 'cache'>, { task, port }: TaskPort): 
   return url;
 }
 
-/** A connection to what listens there. Throws ApiError ServiceUnavailable. */
+/** Opens a port-forward stream to a task's port. Throws ApiError ServiceUnavailable. */
 export function openPort(
   reach: Reach,
   target: TaskPort,
@@ -84,23 +89,31 @@ export function openPort(
   return agentClient(reach).openStream(portUrl(reach, target), { protocol, signal });
 }
 
-/** Throws ApiError ServiceUnavailable. */
+/**
+ * Returns the client for node agents. Throws ApiError ServiceUnavailable if the server has none configured.
+ */
 export function agentClient({ nodeClient }: Pick<Reach, 'nodeClient'>): NodeClient {
   if (nodeClient) return nodeClient;
-  throw new ApiError('ServiceUnavailable', 'this API server has no way to reach node agents');
+  throw new ApiError('ServiceUnavailable', 'this API server is not configured to connect to node agents');
 }
 
-/** That of the container port with this number or name; without one, the first there is. */
+/**
+ * Resolves a port number or a container port name to a number. If `port` is empty, returns the task's first
+ * container port, or 80 if it declares none.
+ */
 export function portOfTask({ metadata, spec }: Task, port: string): number {
   if (/^\d+$/.test(port)) return Number(port);
   const ports = spec.containers.flatMap((container) => container.ports ?? []);
   const found = port === '' ? ports[0] : ports.find((each) => each.name === port);
   if (found) return found.containerPort;
   if (port === '') return 80;
-  throw new ApiError('BadRequest', `${metadata.name} has no port ${JSON.stringify(port)}`);
+  throw new ApiError('BadRequest', `task ${metadata.name} has no port ${JSON.stringify(port)}`);
 }
 
-/** One of the tasks behind the service; `port` is its number or name there, or '' for the only one. Throws ApiError ServiceUnavailable. */
+/**
+ * Picks a random ready task behind the Service and resolves its target port. `port` is the number or name of
+ * a Service port, or '' if the Service has only one. Throws ApiError ServiceUnavailable.
+ */
 export function behindService({ cache, random }: Reach, service: Service, port: string): TaskPort {
   const { name, namespace = '' } = service.metadata;
   const { ports = [] } = service.spec;
@@ -118,7 +131,7 @@ export function behindService({ cache, random }: Reach, service: Service, port: 
   return { task, port: portOfTask(task, String(found.targetPort ?? found.port)) };
 }
 
-/** Those that take connections. */
+/** Returns the tasks that are ready endpoints of the Service. */
 function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string; name: string }): Task[] {
   const slices = [...cache.kind(names.EndpointSlice).list({ namespace })]
     .map((slice) => slice.parse() as unknown as EndpointSlice)
@@ -127,7 +140,8 @@ function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string
     .flatMap(({ endpoints }) => endpoints)
     .filter(({ conditions }) => conditions?.ready ?? true)
     .flatMap(({ targetRef }) => {
-      // Permission to use a Service is no permission to reach the tasks of another namespace.
+      // Skip endpoints in other namespaces: permission to use a Service does not grant access to another
+      // namespace's tasks.
       if ((targetRef?.namespace ?? namespace) !== namespace) return [];
       const task = cache.kind(names.Task).get(`${namespace}/${targetRef?.name}`);
       return task ? [task.parse() as unknown as Task] : [];

@@ -1,6 +1,7 @@
 /**
- * Looks after APIServices: one for each version that this server serves itself, and whether the servers of the others
- * answer. What these serve becomes part of discovery, and stays there while they are away: requests say that they are.
+ * Reconciles APIServices: creates one for each locally served API version, and checks the availability of
+ * aggregated API servers. The resources of an aggregated server are added to discovery and stay listed while
+ * the server is unavailable; requests for them then return an error.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -21,10 +22,13 @@ import { publishFrontProxy } from './front-proxy.ts';
 import { readService } from './pass-on.ts';
 
 const intervalMs = 30_000;
-/** Kubernetes' label of those that nobody has to write. */
+/** The Kubernetes label that marks APIServices that the API server creates automatically. */
 const automanaged = 'kube-aggregator.kubernetes.io/automanaged';
 
-/** Value of the label where custom kinds are the reason: they may go again. */
+/**
+ * The value of the `automanaged` label on APIServices for custom resources. These are deleted when their API
+ * version is no longer served.
+ */
 const ofCustomKinds = 'true';
 
 export class ApiServices {
@@ -32,12 +36,12 @@ export class ApiServices {
   readonly #documents: ApiDocuments;
   readonly #clientCa: () => string;
   readonly #loop: Loop;
-  /** By name of the APIService, as the server last told. */
+  /** The resources that each aggregated API server last reported, keyed by APIService name. */
   readonly #foreign = new Map<string, ForeignResource[]>();
   readonly #openApi = new Map<string, ForeignOpenApi | undefined>();
   #unsubscribe: (() => void)[] = [];
 
-  /** `clientCa`: PEM of the authority of the cluster's users. */
+  /** `clientCa` returns the PEM-encoded CA that signs the cluster's client certificates. */
   constructor(backend: Backend, documents: ApiDocuments, clientCa: () => string) {
     const { clock, logger } = backend;
     this.#backend = backend;
@@ -53,7 +57,7 @@ export class ApiServices {
     const wake = (): void => this.#loop.wake();
     this.#unsubscribe = [
       kinds.onChange(wake),
-      // A rotation replaces the CA of the cluster's users.
+      // Reconcile after a credential rotation, which replaces the client CA.
       onCredentialsChange(cache, wake),
       cache.kind(names.APIService).subscribe({ onEvent: wake, onReset: wake }),
     ];
@@ -103,7 +107,8 @@ export class ApiServices {
     const { name } = metadata;
     if (this.#documents.isOwn(spec.group, spec.version)) return this.#report(service, localCondition);
     if (!spec.service) {
-      // Those of built-in groups stay: a server of another release may know them.
+      // Delete only APIServices for custom resources. Those for built-in groups are retained, because an API
+      // server of another release may still serve them.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
         await this.#change(name, () => ({ type: 'remove' }));
       return;
@@ -112,7 +117,7 @@ export class ApiServices {
     if (signal.aborted) return;
     if (resources) {
       const served = foreignResources(spec.group, spec.version, resources);
-      // It is long, and changes with what is served.
+      // The OpenAPI document is large, so fetch it again only when the list of served resources changes.
       if (!this.#openApi.has(name) || !sameJson(served, this.#foreign.get(name)))
         this.#openApi.set(name, await readOpenApi(this.#backend, service, signal));
       this.#foreign.set(name, served);

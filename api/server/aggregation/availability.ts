@@ -1,4 +1,7 @@
-/** Whether the server of an APIService answers, in the words of Kubernetes, and what it serves. */
+/**
+ * Checks whether the server behind an APIService is available, and discovers its resources. Conditions use
+ * the same reasons and messages as Kubernetes.
+ */
 
 import { messageOf } from '../../../lib/errors.ts';
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
@@ -18,7 +21,7 @@ const self = { name: componentNames.apiServer, groups: [groupNames.masters, grou
 
 export interface Checked {
   condition: NewCondition;
-  /** Absent when it did not answer. */
+  /** The resources that the server serves. Unset if the availability check failed. */
   resources?: ResourceList;
 }
 
@@ -37,7 +40,10 @@ function serviceOf({ metadata }: AnyObject): string | undefined {
   return metadata.labels?.[serviceNameLabel];
 }
 
-/** Never rejects. */
+/**
+ * Checks an aggregated API server and returns its Available condition. Never rejects: failures are reported
+ * in the condition.
+ */
 export async function checkServer(
   backend: Backend,
   { spec }: APIService,
@@ -67,7 +73,10 @@ export async function checkServer(
   }
 }
 
-/** What the server says of the APIService's own version; undefined when it has no such document. Never rejects. */
+/**
+ * Fetches the server's OpenAPI v2 document, filtered to the paths of the APIService's group and version.
+ * Returns undefined if the document cannot be fetched. Never rejects.
+ */
 export async function readOpenApi(
   backend: Backend,
   { spec }: APIService,
@@ -87,7 +96,10 @@ export async function readOpenApi(
   }
 }
 
-/** Rejects when the server does not answer in time, or with something else. */
+/**
+ * Fetches a JSON document from the aggregated API server. Rejects on a timeout, a status other than 200, or
+ * invalid JSON.
+ */
 async function documentAt(
   backend: Backend,
   { spec, path }: { spec: APIService['spec']; path: string },
@@ -96,7 +108,7 @@ async function documentAt(
   const { clock } = backend;
   const limit = new AbortController();
   const timer = clock.after(patienceMs, () =>
-    limit.abort(new Error(`no answer within ${patienceMs / 1000} s`)),
+    limit.abort(new Error(`no response within ${patienceMs / 1000} s`)),
   );
   const request = {
     method: 'GET',
@@ -121,7 +133,7 @@ async function bytesOf(body: Buffer | AsyncIterable<Buffer>): Promise<Buffer> {
   let size = 0;
   for await (const chunk of body) {
     size += chunk.length;
-    if (size > maxBodyBytes) throw new Error('the answer is too large');
+    if (size > maxBodyBytes) throw new Error('the response is too large');
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

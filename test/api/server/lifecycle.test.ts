@@ -280,7 +280,10 @@ describe('an owner', () => {
     const owner = await create('owner');
     const node = { metadata: { name: 'n1', ownerReferences: ownerOf(owner, 'owner') } };
     const { status, body } = await server.post('/api/v1/nodes', node);
-    expect([status, body.message]).toEqual([422, expect.stringContaining('can own nothing outside of it')]);
+    expect([status, body.message]).toEqual([
+      422,
+      expect.stringContaining('cannot own a cluster-scoped object'),
+    ]);
   });
 
   it('in the same namespace, in none, unknown or of an unknown kind is taken', async () => {

@@ -203,7 +203,7 @@ describe('who may give roles', () => {
     const lead = cluster.clientAs({ name: 'lead', groups: [authenticated] });
     await lead.create(Role, roleOf('fine', ['configmaps']));
     await expect(lead.create(Role, roleOf('more', ['nodes']))).rejects.toThrow(
-      /user "lead" does not have what it would grant: .*nodes/,
+      /user "lead" is attempting to grant RBAC permissions not currently held: .*nodes/,
     );
     const grow = { type: 'merge', body: { rules: roleOf('', ['*']).rules } } as const;
     await expect(lead.patch(Role, { namespace: 'a', name: 'fine' }, grow)).rejects.toMatchObject(forbidden);

@@ -1,4 +1,7 @@
-/** Whether a webhook or a policy is asked about a request: its rules, its selectors and its conditions. */
+/**
+ * Determines whether an admission webhook or policy applies to a request, based on its rules, selectors and
+ * match conditions.
+ */
 
 import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchCondition, RequestRule } from '../../../kinds/admission/request-rules.ts';
@@ -23,14 +26,20 @@ export interface Matcher {
   objectSelector: LabelSelector;
 }
 
-/** The form in which the matcher wants to see the request; undefined when it is not asked. */
+/**
+ * Returns the representation (API version or view, such as Pod for a task) in which the webhook or policy
+ * receives the request, or undefined if it does not match.
+ */
 export function wantedForm(matcher: Matcher, subject: Subject, objects: Objects): Form | undefined {
   const form = formFor(matcher, subject);
   if (!form || !matchesNamespace(matcher.namespaceSelector, subject, objects)) return undefined;
   return matchesObject(matcher.objectSelector, form, objects) ? form : undefined;
 }
 
-/** As far as the request alone tells. */
+/**
+ * Returns whether the matcher's resource rules match the request. Label selectors and match conditions are
+ * not evaluated.
+ */
 export function isAsked(matcher: Matcher, subject: Subject): boolean {
   return formFor(matcher, subject) !== undefined;
 }
@@ -44,7 +53,8 @@ function formFor({ rules = [], excludeResourceRules = [], matchPolicy }: Matcher
   if (excludeResourceRules.some((rule) => subject.forms.some((form) => covers(form)(rule)))) return undefined;
   if (rules.some(covers(own))) return own;
   return subject.forms.find((form) => {
-    // A view is no other version of a kind, but all there is of it.
+    // `matchPolicy: Exact` excludes only other versions of the same resource. A view, such as pods for tasks,
+    // is a different resource and always matches.
     const isVersion =
       form.resource.group === own.resource.group && form.resource.resource === own.resource.resource;
     return (matchPolicy === 'Equivalent' || !isVersion) && rules.some(covers(form));
@@ -113,7 +123,10 @@ export interface Condition extends MatchCondition {
   program: CelProgram;
 }
 
-/** Of expressions that were valid when they were stored; one that is not any more has no value. */
+/**
+ * Compiles an expression that was valid when it was stored. If it no longer compiles, returns a program that
+ * throws the compile error when it is run.
+ */
 export function compiled(expression: string, terms: CelTerms): CelProgram {
   try {
     return compileCel(expression, terms);
@@ -125,7 +138,10 @@ export function compiled(expression: string, terms: CelTerms): CelProgram {
   }
 }
 
-/** Throws Error when a condition has no value, and none is false. */
+/**
+ * Returns whether all match conditions are true. Throws if a condition fails to evaluate and no other
+ * condition is false.
+ */
 export function conditionsHold(conditions: readonly Condition[], variables: CelVariables): boolean {
   const evaluation = new Evaluation(variables);
   const problems: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Who else is asked about a request before it is stored: webhooks and policies that somebody has set up. Almost all
- * requests concern none, and go on as if there were no such thing.
+ * Dynamic admission control: runs the configured admission webhooks and ValidatingAdmissionPolicies before a
+ * request is persisted. Most requests match none of them and skip this step entirely.
  */
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
 import { names } from '../../../kinds/names.ts';
@@ -28,17 +28,20 @@ export class Review {
     this.#concerned = concerned;
   }
 
-  /** The object as others want it; it is still to be validated. */
+  /** Runs the mutating webhooks and returns the resulting object, which has not been validated yet. */
   async change(object: AnyObject, old?: AnyObject): Promise<AnyObject> {
     return (await changeByHooks(this.#concerned.changing, this.#subject, { object, old })) ?? object;
   }
 
-  /** Throws ApiError when somebody is against it. */
+  /** Runs the policies and validating webhooks. Throws an ApiError if any of them denies the request. */
   async check(object: AnyObject, old?: AnyObject): Promise<void> {
     await this.#check({ object, old });
   }
 
-  /** The same for what cannot be changed: an object that goes, or what is asked for without being stored. */
+  /**
+   * Runs all webhooks and policies for a request whose object cannot be mutated: a deletion, or a subresource
+   * request whose body is not stored.
+   */
   async checkFixed(objects: Objects): Promise<void> {
     await changeByHooks(this.#concerned.changing, this.#subject, objects);
     await this.#check(objects);
@@ -52,9 +55,11 @@ export class Review {
 
 interface Details {
   name?: string | undefined;
-  /** What a subresource takes that is not written as a part of the object. */
+  /**
+   * The kind of the subresource's body, such as Eviction, if that body is not stored as part of the object.
+   */
   part?: GroupVersionKind;
-  /** It can be refused, and not be changed. */
+  /** Whether admission can only reject the request and not mutate it. */
   isFixed?: boolean;
 }
 
@@ -65,7 +70,7 @@ const optionKinds = {
   CONNECT: undefined,
 };
 
-/** Undefined when nobody is concerned. */
+/** Returns the webhooks and policies to run for a request, or undefined if none matches. */
 export function reviewOf(
   call: Call,
   operation: Operation,
@@ -103,9 +108,10 @@ const components: readonly string[] = Object.values(componentNames);
 const vital = new Set([names.Lease, names.Event, names.Node].map(({ plural }) => plural as string));
 
 /**
- * A webhook that is down must not keep anybody from removing it, nor the cluster from running what would bring it back:
- * so nobody is asked about these configurations themselves, about what node agents write, and about the leases, events,
- * nodes and statuses that the cluster's own parts write.
+ * Returns whether a request bypasses webhooks and policies. An unavailable webhook must not block its own
+ * removal, or stop the cluster from restarting it. The exempt requests are therefore: writes to the admission
+ * configurations themselves, all writes by node agents, and the Leases, Events, Nodes and statuses that
+ * control plane components write.
  */
 function isExempt({ served: { kind }, user, path: { subresource } }: Call): boolean {
   if (kind.group === names.MutatingWebhookConfiguration.group || nodeNameOf(user) !== undefined) return true;

@@ -1,6 +1,7 @@
 /**
- * What webhooks and policies are asked about: a request, and the objects it is about, in any of the forms that these
- * objects have. A kind's versions are such forms, and its views: so a webhook for pods is asked about every task.
+ * The input to admission webhooks and policies: a request, and every representation (`Form`) of its objects.
+ * Each API version of a kind is a form, and so is each view of it. For example, Pod is a view of Task, so a
+ * webhook for pods is called for every task.
  */
 
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -25,7 +26,7 @@ export interface GroupVersionResource {
   resource: string;
 }
 
-/** The object as it will be, and as it was. */
+/** The new and the old object of an admission request. */
 export interface Objects {
   object?: AnyObject | undefined;
   old?: AnyObject | undefined;
@@ -34,23 +35,29 @@ export interface Objects {
 export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
-  /** Calls the kind's conversion webhook. `show` is given the result. */
+  /**
+   * Converts the objects to this API version with the kind's conversion webhook. The result is then passed to
+   * `show`.
+   */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
-  /** What a changed object of this form makes of the one it showed. */
+  /**
+   * Converts an object that a webhook mutated in this form back to the form of the request. `shown` is the
+   * object before the mutation.
+   */
   take(changed: AnyObject, shown: AnyObject): AnyObject | Promise<AnyObject>;
 }
 
 export interface Subject {
   call: Call;
   operation: Operation;
-  /** That of the request first. */
+  /** All representations of the object, starting with the one that the request uses. */
   forms: readonly [Form, ...Form[]];
   name: string;
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /** There is nothing that could be changed. */
+  /** Whether the request has no object that a webhook could mutate. */
   isFixed: boolean;
 }
 
@@ -73,7 +80,10 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 
 const asItIs: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
-/** `TaskExecOptions` is `PodExecOptions` to whoever knows pods; an Eviction is one everywhere. */
+/**
+ * Returns the kind of a subresource's body under another version or view. For example, `TaskExecOptions`
+ * becomes `PodExecOptions` for pods, while Eviction is the same everywhere.
+ */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;
   const { group, version } = other;
@@ -112,7 +122,8 @@ function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pi
     show: (object) => shownAs(other, stored(object)),
     take(changed, before) {
       if (!other.view) return shownAs(own, changed);
-      // What its own form has no word for is checked in no other.
+      // Validate the object in the webhook's form now, because fields that the request's own form lacks are
+      // not validated later.
       if (verb === 'create') validateObject(served, changed);
       return shownAs(own, other.view.store(changed, stored(before)));
     },
@@ -123,7 +134,10 @@ function shownAs(kind: AnyKind, stored: AnyObject): AnyObject {
   return kind.view ? kind.view.show(stored) : { ...stored, apiVersion: apiVersionOf(kind), kind: kind.kind };
 }
 
-/** A namespace is in itself. */
+/**
+ * Returns the namespace of the request. A request for a Namespace object counts as a request in that
+ * namespace.
+ */
 export function namespaceOf({ path, served: { kind } }: Call, name: string): string | undefined {
   return path.namespace ?? (kindId(kind) === kindId(names.Namespace) ? name : undefined);
 }

@@ -1,4 +1,7 @@
-/** What a webhook answers, checked: it may allow, refuse and, where it is asked to, change the object. */
+/**
+ * The validated response of an admission webhook that allowed the request. Only a mutating webhook may return
+ * a patch.
+ */
 
 import { messageOf } from '../../../../lib/errors.ts';
 import { isJsonObject, type JsonObject } from '../../../../lib/json.ts';
@@ -15,7 +18,9 @@ export interface WebhookAnswer {
 
 export const groupName = 'admission.k8s.io';
 
-/** The first of the versions it reads that this server knows. */
+/**
+ * Returns the first of the webhook's `admissionReviewVersions` that this server supports, as an apiVersion.
+ */
 export function reviewVersionOf({ admissionReviewVersions = [] }: Webhook): string {
   const version = admissionReviewVersions.find((each) => reviewVersions.includes(each)) ?? 'v1';
   return `${groupName}/${version}`;
@@ -27,7 +32,10 @@ interface Asked {
   mayChange: boolean;
 }
 
-/** Throws CallFailure for an answer that is none, and Denial for a refusal. */
+/**
+ * Validates a webhook's AdmissionReview response. Throws CallFailure if it is malformed, and Denial if the
+ * webhook denied the request.
+ */
 export function readAnswer(review: unknown, { webhook, uid, mayChange }: Asked): WebhookAnswer {
   const apiVersion = reviewVersionOf(webhook);
   const { response, ...type } = isJsonObject(review) ? review : {};
@@ -80,7 +88,10 @@ function patchOf(
   }
 }
 
-/** The webhook gave no answer that counts: what follows says its failurePolicy. */
+/**
+ * A webhook call failed or returned an invalid response. The webhook's failurePolicy determines whether the
+ * request is rejected.
+ */
 export class CallFailure extends ApiError {
   constructor({ name }: Pick<Webhook, 'name'>, why: string, cause?: unknown) {
     const message = `failed calling webhook ${JSON.stringify(name)}: ${why}`;
@@ -97,7 +108,7 @@ function invalid(webhook: Webhook, why: string): CallFailure {
   return new CallFailure(webhook, `received invalid webhook response: ${why}`);
 }
 
-/** A refusal with a code and a reason of the webhook's own. */
+/** A webhook's denial of a request, with the status code and reason that the webhook supplied. */
 class Denial extends ApiError {
   readonly #given: Status;
 

@@ -1,7 +1,7 @@
 /**
- * Webhooks in the way of a request. Those that may change the object are asked one after the other, in the order of
- * their configurations' names, and once more when they want to know what later ones made of it; then those that may
- * only refuse, all at once.
+ * Calls admission webhooks. Mutating webhooks run sequentially, ordered by configuration name. A webhook with
+ * `reinvocationPolicy: IfNeeded` runs a second time if a later webhook changed the object. Validating
+ * webhooks then run in parallel.
  */
 
 import { messageOf } from '../../../../lib/errors.ts';
@@ -30,7 +30,7 @@ export interface Hook {
   conditions: readonly Condition[];
 }
 
-/** All webhooks of a kind of configuration, in their order. */
+/** Returns all webhooks of the given configurations, in invocation order. */
 export function hooksIn(configurations: Iterable<CachedObject>): Hook[] {
   return [...configurations].flatMap((configuration) => configuration.fact(hooksOf));
 }
@@ -47,7 +47,10 @@ function hooksOf(object: AnyObject): Hook[] {
   }));
 }
 
-/** The object as they want it. Throws ApiError what they, or their silence, say against it. */
+/**
+ * Runs the mutating webhooks and returns the mutated object. Throws an ApiError if a webhook denies the
+ * request, or if its call fails and its failurePolicy is Fail.
+ */
 export async function changeByHooks(
   hooks: readonly Hook[],
   subject: Subject,
@@ -80,7 +83,10 @@ export async function changeByHooks(
   return object;
 }
 
-/** Undefined when it was not asked, or did not answer and need not. */
+/**
+ * Runs one mutating webhook. Returns undefined if the webhook does not match the request, or if the call
+ * failed and its failurePolicy is Ignore.
+ */
 async function changeByHook(
   hook: Hook,
   subject: Subject,
@@ -110,7 +116,10 @@ function internal(message: string): ApiError {
   });
 }
 
-/** Throws ApiError when one of them refuses, or does not answer and has to. */
+/**
+ * Runs the validating webhooks in parallel. Throws an ApiError if a webhook denies the request, or if its
+ * call fails and its failurePolicy is Fail.
+ */
 export async function checkByHooks(
   hooks: readonly Hook[],
   subject: Subject,
@@ -152,7 +161,7 @@ async function callHook(
       error.message;
     call.backend.logger.warn(
       { webhook: webhook.name, err: error },
-      'a webhook gave no answer: going on without it',
+      'admission webhook call failed; continuing because its failurePolicy is Ignore',
     );
     return undefined;
   }
@@ -172,7 +181,10 @@ async function ask(webhook: Webhook, { call }: Subject, request: AdmissionReques
   }
 }
 
-/** Whether its conditions hold. Throws ApiError Forbidden when that cannot be told and the webhook must be asked. */
+/**
+ * Returns whether the webhook's match conditions hold. Throws ApiError Forbidden if they cannot be evaluated
+ * and the failurePolicy is Fail.
+ */
 function isMeant({ conditions, webhook }: Hook, subject: Subject, request: AdmissionRequest): boolean {
   const { call } = subject;
   if (conditions.length === 0) return true;

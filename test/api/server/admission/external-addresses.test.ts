@@ -43,7 +43,7 @@ const withAddresses = (name: string, externalIPs: string[], port = 80) => ({
 
 test('who may write services takes none but those that a role allows, and is told how', async () => {
   await expect(dev.create(Service, withAddresses('web', ['192.0.2.10', '192.0.2.11']))).rejects.toThrow(
-    /services "web" is forbidden: .*user "dev" may not take 192\.0\.2\.11.*verb use on services\/externalips/,
+    /services "web" is forbidden: .*user "dev" may not use 192\.0\.2\.11.*verb "use" on services\/externalips/,
   );
   const web = await dev.create(Service, withAddresses('web', ['192.0.2.10']));
   expect(externalAddresses(web)).toEqual(['192.0.2.10']);

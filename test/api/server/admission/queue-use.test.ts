@@ -159,7 +159,7 @@ test('a Pod waits for the queue of its namespace, and only the controllers relea
   const patch = (client: Client, change: Record<string, unknown>) =>
     client.patch(Task, metadata, { type: 'merge', body: change });
   const release = { spec: { schedulingGates: null } };
-  await expect(patch(dev, release)).rejects.toThrow(/is removed by the queue controller/);
+  await expect(patch(dev, release)).rejects.toThrow(/the queue controller removes it/);
   for (const label of Object.keys(queued.metadata.labels))
     await expect(patch(dev, { metadata: { labels: { [label]: null } } })).rejects.toThrow(/is set by Gantry/);
   const released = await patch(cluster.clientAs(controllers), release);
