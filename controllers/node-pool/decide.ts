@@ -1,6 +1,7 @@
 /**
- * What a pool has, what it asks for next, and what is to be done about its machines. Pure: the status is to be written
- * first, so that whoever goes on after a crash knows of every machine that was ever asked for.
+ * Computes a node pool's next status and the steps to take for its machines. Pure functions. The status must
+ * be written before the steps run, so that after a crash the next leader knows every machine that was
+ * requested.
  */
 
 import { machinesLacking } from '../../api/kinds/autoscaling/pool-arrivals.ts';
@@ -21,11 +22,11 @@ import type { PoolView } from './view.ts';
 export interface PoolDecision {
   status: NodePool['status'];
   steps: Step[];
-  /** Once the status is written. */
+  /** The events to record after the status is written. */
   happenings: Happening[];
 }
 
-/** Of a machine that is to leave: whoever is told about it wants no longer list. */
+/** The maximum number of tasks or volumes listed by name in a machine's status message. */
 const namedAtMost = 3;
 
 export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
@@ -41,7 +42,10 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   const prefix = idPrefix(pool);
   const matches = matchNodes(pool, view.nodes, nowMs);
   const leaving = new Set(status.leaving);
-  /** By id of a machine that would be released if it held no volume data: why it is kept. */
+  /**
+   * For each machine id, the reason why a machine that would otherwise be deprovisioned is retained for its
+   * volume data.
+   */
   const keptForData = new Map<string, string>();
   const sightOf = ({ machine, node }: Match, at: number): Sight => {
     const isGone = machine.node !== undefined && view.isGone(machine.node);
@@ -63,7 +67,8 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
       isCalled: view.isCalled(machine),
       remark:
         keptForData.get(machine.id) ?? silenceOf({ machine, node }, terms) ?? remarkOn(machine, prefix, view),
-      // They stand in the order in which they were asked for, or came.
+      // Machines are listed in the order in which they were requested or joined, so only later entries can be
+      // this machine.
       mayBeAnother:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => isNameless(other.machine, prefix)),
@@ -118,7 +123,7 @@ function keptFor(volumes: readonly PersistentVolume[]): string {
 
 function silenceOf({ machine, node }: Match, { lostAfter }: Terms): string | undefined {
   if (machine.phase !== 'Joined' || !node || !isMarkedUnreachable(node)) return undefined;
-  return `is not heard of: it is returned after ${lostAfter} of that, unless much of the cluster is silent`;
+  return `is unreachable; it will be deprovisioned after ${lostAfter} (spec.lostAfter), unless a large part of the cluster is unreachable`;
 }
 
 function remarkOn(machine: Machine, prefix: string, view: PoolView): string | undefined {
@@ -130,14 +135,17 @@ function remarkOn(machine: Machine, prefix: string, view: PoolView): string | un
       return refusal === undefined ? keyOf(task) : `${keyOf(task)} (${refusal})`;
     });
     const more = tasks.length > namedAtMost ? ` and ${tasks.length - namedAtMost} more` : '';
-    return `still has ${words.join(', ')}${more}`;
+    return `is still running ${words.join(', ')}${more}`;
   }
   return machine.phase === 'Joined' && isNameless(machine, prefix)
-    ? 'does not say which machine it is: its agent wants --labels gantry.dev/machine=<id>'
+    ? 'has no machine id label; start its agent with --labels gantry.dev/machine=<id>'
     : undefined;
 }
 
-/** Who could not be fetched and is not wanted any more is returned: half of the work may have been done. */
+/**
+ * Deprovisions machines whose provisioning failed and that are no longer needed, because the provider may
+ * have partly created them.
+ */
 function withoutSurplus(matches: Match[], wanted: number, terms: Terms): Match[] {
   let surplus =
     matches.filter(({ machine }) => machine.phase === 'Joined' || isAwaited(machine)).length - wanted;
@@ -146,11 +154,14 @@ function withoutSurplus(matches: Match[], wanted: number, terms: Terms): Match[]
     if (surplus <= 0 || phase !== 'Asked' || failures === 0) return match;
     surplus--;
     const since = timestamp(terms.nowMs);
-    return { ...match, machine: { id, phase: 'Returning', since, message: 'is not wanted any more' } };
+    return { ...match, machine: { id, phase: 'Returning', since, message: 'is no longer needed' } };
   });
 }
 
-/** Nodes to reckon with. A lost one counts only while it is kept for its volumes, as it does for the scheduler. */
+/**
+ * Counts the joined nodes that will stay in the pool. As in the scheduler, a lost node counts only while it
+ * is retained for its volumes.
+ */
 function stayingCount(matches: readonly Match[], view: PoolView): number {
   const stays = ({ machine, node }: Match): boolean =>
     machine.phase === 'Joined' &&

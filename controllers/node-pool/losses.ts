@@ -1,7 +1,8 @@
 /**
- * Which nodes are given up: not heard of for as long as the pool says, by the clock on the wall and by how long this
- * process has seen it, so that no clock that jumps takes a machine. While much of the cluster is not heard of, the network
- * is the likelier culprit, and nobody is given up (as in node-lifecycle/zones.ts).
+ * Decides which of a pool's nodes are lost. A node is lost once it has been unreachable for `spec.lostAfter`
+ * by both the wall clock and this process's monotonic clock, so a clock jump cannot deprovision a machine.
+ * While much of the cluster is unreachable, a network failure is more likely and no node counts as lost (as
+ * in node-lifecycle/zones.ts).
  */
 
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
@@ -12,7 +13,7 @@ import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { defaultRates, zoneStateOf } from '../node-lifecycle/zones.ts';
 
 export class Losses {
-  /** By uid of the node: since when, on the monotonic clock. */
+  /** For each node uid, the monotonic time when the node was first observed to be unreachable. */
   readonly #silentSinceMs = new Map<string, number>();
 
   among(all: readonly Node[], { pool, clock }: { pool: NodePool; clock: Clock }): (node: Node) => boolean {

@@ -1,60 +1,66 @@
 /**
- * What becomes of one machine of a pool. Pure.
+ * The state machine for one machine in a node pool. Pure functions.
  *
- *   Asked ─▶ Arriving ─▶ Joined ⇄ Leaving ─▶ Returning ─▶ gone
- *     └──────────┴─────────▲──────────────────────┘
- *        did not join      │ joined after all, or was heard of again, before it was returned
+ *   Asked ─▶ Arriving ─▶ Joined ⇄ Leaving ─▶ Returning ─▶ removed
  *
- * Invariant: a machine whose node lives is returned only after the node was emptied and deleted.
- * Invariant: a machine that holds volume data is never returned.
+ * Asked means that provisioning was requested, Arriving that the provider accepted the request, Leaving that
+ * the node is draining, and Returning that the machine is being deprovisioned. A machine that never joins
+ * goes straight to Returning. It goes back to Joined if its node joins or recovers before it is
+ * deprovisioned.
+ *
+ * Invariants: a machine with a reachable node is deprovisioned only after the node is drained and deleted. A
+ * machine that holds volume data is never deprovisioned.
  */
 import type { Machine, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { backoffMs } from '../../lib/loop.ts';
 
-/** How a call for a machine ended. */
+/** The result of a provision or release call to the provider. */
 export type Answer = { ok: true; node?: string } | { ok: false; message: string };
 
-/** What can be seen of it. */
+/** The observed state of a machine and its node. */
 export interface Sight {
   node: Node | undefined;
-  /** It was looked for where it is written, not only in a cache, and is not there. */
+  /** Whether a live read, not just the cache, confirmed that the machine's node is deleted. */
   isGone: boolean;
-  /** Not heard of for so long that it is given up. */
+  /** Whether the node has been unreachable for longer than the pool's lostAfter. */
   isLost: boolean;
-  /** It is to be emptied and returned. */
+  /** Whether the machine should be drained and deprovisioned. */
   isToLeave: boolean;
-  /** It holds the only copy of a volume. */
+  /** Whether the machine holds the only copy of a volume. */
   holdsData: boolean;
-  /** Of the call that its present phase is about. */
+  /** The result of the provider call for the machine's current phase, if that call has finished. */
   answer: Answer | undefined;
   isCalled: boolean;
-  /** Why it is still there. */
+  /** A status message for the machine, such as why it has not been removed yet. */
   remark: string | undefined;
-  /** Its node is not known, and one came that does not say which machine it is: to return this one could take that. */
+  /**
+   * Whether this machine's node is unknown while a node without a machine id label has joined. That node may
+   * be this machine, so deprovisioning is unsafe.
+   */
   mayBeAnother: boolean;
 }
 
 export interface Terms {
   nowMs: number;
   arrivesWithinMs: number;
-  /** As written, for people. */
+  /** The duration as written in the spec, for use in messages. */
   arrivesWithin: string;
   lostAfter: string;
 }
 
-/** For a provider that fails. */
+/** The maximum backoff between calls to a failing provider. */
 export const longestPauseMs = 300_000;
 const callBackoff = { baseMs: 5_000, maxMs: longestPauseMs };
-/** In the middle of its range: what is decided depends on nothing but what is seen. */
+/** A fixed value in place of random jitter, so that decisions are deterministic. */
 const evenly = { next: () => 0.5 };
 
 export function pauseMs(failures: number): number {
   return backoffMs(callBackoff, failures, evenly);
 }
 
-/** Undefined: there is no such machine any more. */
+/** Returns the machine's next state, or undefined if it should be removed from the pool's status. */
 export function nextMachine(machine: Machine, sight: Sight, terms: Terms): Machine | undefined {
   switch (machine.phase) {
     case 'Asked':
@@ -87,10 +93,10 @@ function present(machine: Machine, sight: Sight, terms: Terms): Machine {
   if (sight.holdsData)
     return withRemark(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), remark);
   if (!node) {
-    const why = machine.phase === 'Leaving' ? 'is empty' : 'its node was deleted';
+    const why = machine.phase === 'Leaving' ? 'is drained' : 'no longer has a node (the Node was deleted)';
     return isGone ? moved(machine, 'Returning', terms, why) : machine;
   }
-  if (isLost) return moved(machine, 'Returning', terms, `was not heard of for ${terms.lostAfter}`);
+  if (isLost) return moved(machine, 'Returning', terms, `was unreachable for ${terms.lostAfter}`);
   const phase = isToLeave ? 'Leaving' : 'Joined';
   if (machine.phase !== phase) return moved(machine, phase, terms);
   return withRemark(machine, remark);
@@ -102,18 +108,21 @@ function withRemark({ message: _message, ...rest }: Machine, remark: string | un
 
 function returned(machine: Machine, sight: Sight, terms: Terms): Machine | undefined {
   const { node, answer, isCalled, mayBeAnother } = sight;
-  // Its node is deleted first.
+  // The machine is deprovisioned. Keep its record until its Node object has been deleted.
   if (answer?.ok) return node ? machine : undefined;
   if (sight.holdsData && !isCalled) return moved(machine, 'Joined', terms, sight.remark);
   if (!node && mayBeAnother) return undefined;
-  // It may have tasks by now.
+  // The node has recovered and may already be running tasks, so cancel the deprovisioning.
   if (node && isHeard(node) && !isCalled) return joined(machine, node, terms);
   return answer ? failed(machine, answer.message, terms) : machine;
 }
 
 export const isAwaited = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';
 
-/** Since its provider has said that it comes; none before that. */
+/**
+ * Returns the seconds since the provider accepted the request for this machine, or 0 if the machine is not
+ * Arriving.
+ */
 export function secondsOnItsWay({ phase, since }: Machine, atMs: number): number {
   return phase === 'Arriving' ? Math.max(0, atMs - Date.parse(since)) / 1000 : 0;
 }
@@ -126,7 +135,7 @@ function joined(machine: Machine, node: Node, terms: Terms): Machine {
   return { ...moved(machine, 'Joined', terms), node: node.metadata.name };
 }
 
-/** What was said of its last phase is over. */
+/** Returns the machine in a new phase, without the message and failure count of its previous phase. */
 function moved({ id, node }: Machine, phase: Machine['phase'], { nowMs }: Terms, message?: string): Machine {
   return {
     id,

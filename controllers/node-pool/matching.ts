@@ -1,6 +1,7 @@
 /**
- * Which node is which machine of a pool. A node is a machine by its name, by the name that the provider answered with, or
- * by its label; one that only says which pool it is of counts as a machine under its own name. Pure.
+ * Matches nodes to the machines of a pool. A node matches a machine by its machine id label, by its name, or
+ * by the node name that the provider returned. A node that has only the pool label counts as a machine whose
+ * id is the node's name. Pure functions.
  */
 import { createHash } from 'node:crypto';
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -9,7 +10,10 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { type Answer, isAwaited } from './machine-step.ts';
 import type { PoolView } from './view.ts';
 
-/** What ids of its machines begin with: the same for no other pool, of this or any other cluster. */
+/**
+ * Returns the prefix of the pool's machine ids. It includes a hash of the pool's uid, so that it is unique
+ * across pools and clusters.
+ */
 export function idPrefix({ metadata }: NodePool): string {
   const mark = createHash('sha256')
     .update(metadata.uid ?? '')
@@ -23,7 +27,10 @@ export interface Match {
   node: Node | undefined;
 }
 
-/** Every machine of the pool with its node, and those that nobody asked for. */
+/**
+ * Pairs each of the pool's machines with its node, and adds entries for nodes that joined the pool without
+ * being requested.
+ */
 export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number): Match[] {
   const left = new Map(nodes.filter((node) => mayBeOf(pool, node)).map((node) => [node.metadata.name, node]));
   const take = (name: string | undefined): Node | undefined => {
@@ -32,7 +39,8 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
     return node;
   };
   const known = (pool.status.machines ?? []).map(
-    // Where it once joined, it is; before that, its node knows better than its provider.
+    // A machine that has joined keeps its recorded node. Before it joins, a node's own label takes precedence
+    // over the name that the provider returned.
     (machine): Match => ({ machine, node: isAwaited(machine) ? undefined : take(machine.node) }),
   );
   for (const match of known) match.node ??= take(labelled(left.values(), match.machine.id));
@@ -50,7 +58,7 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
   return known;
 }
 
-/** The label of another pool says that it is none of this one, whatever it is called. */
+/** Returns false if the node has another pool's label, regardless of the node's name. */
 function mayBeOf({ metadata }: NodePool, node: Node): boolean {
   return (node.metadata.labels?.[poolLabel] ?? metadata.name) === metadata.name;
 }
@@ -60,8 +68,8 @@ function labelled(nodes: Iterable<Node>, id: string): string | undefined {
 }
 
 /**
- * Why a machine that was fetched is none: its provider has answered with one that is there already. To return that would
- * take what is in use.
+ * Returns an error if the provider responded to a provision request with a node that already exists. Such a
+ * machine must be dropped without deprovisioning it, because the node is in use.
  */
 export function whyNone(match: Match, answer: Answer | undefined, seen: Sights): string | undefined {
   const { machine } = match;
@@ -71,10 +79,13 @@ export function whyNone(match: Match, answer: Answer | undefined, seen: Sights):
   const other = seen.matches.find(({ machine: { node }, ...one }, index) =>
     one.node ? one.node.metadata.name === name : index < at && node === name,
   );
-  if (other) return `is none: its provider answered with ${name}, which is machine ${other.machine.id}`;
+  if (other)
+    return `was not provisioned: the provider returned node ${name}, which already belongs to machine ${other.machine.id}`;
   const isOld =
     Date.parse(seen.nodeNamed(name)?.metadata.creationTimestamp ?? '') < Date.parse(machine.since) - skewMs;
-  return isOld ? `is none: its provider answered with ${name}, a node that was there before` : undefined;
+  return isOld
+    ? `was not provisioned: the provider returned node ${name}, which existed before the request`
+    : undefined;
 }
 
 interface Sights {
@@ -82,10 +93,13 @@ interface Sights {
   nodeNamed: PoolView['nodeNamed'];
 }
 
-/** Between the clocks of the API server and of this process. */
+/** The tolerated clock skew between the API server and this process. */
 const skewMs = 60_000;
 
-/** Whether it is there under its node's name alone: any machine that is still awaited may be this one. */
+/**
+ * Returns whether the machine is known only by its node's name, with no id from this pool. It could be any of
+ * the machines that are still being provisioned.
+ */
 export function isNameless({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);
 }

@@ -1,12 +1,18 @@
-/** When there is something to decide about a pool though nothing has changed. Pure. */
+/** Computes when a node pool must be reconciled again even if no watch event arrives. Pure functions. */
 
 import { overdueAfterSeconds } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { durationMs } from '../../lib/duration.ts';
 
-/** Evictions that were refused are asked for again, and nodes that are not heard of looked at. */
+/**
+ * The reconcile interval while a machine is draining, to retry refused evictions and recheck unreachable
+ * nodes.
+ */
 const watchfulMs = 5_000;
-/** Programs of a provider may have been put in place. */
+/**
+ * The reconcile interval when nothing else is due. It detects, for example, provider executables that were
+ * installed in the meantime.
+ */
 const idleMs = 30_000;
 
 export function nextLookMs({ spec, status }: NodePool, nowMs: number): number | undefined {

@@ -1,7 +1,8 @@
 /**
- * The node pool controller: fetches as many machines as the scheduler wants (`status.wanted`), and empties and returns
- * the nodes that it names (`status.leaving`). What it is about to ask a provider for is in the pool's status before, under
- * an id of its own: after a crash the same is asked for again, and no machine is forgotten.
+ * The node pool controller. It provisions the number of machines that the scheduler requests
+ * (`status.wanted`), and drains and deprovisions the nodes that the scheduler selects (`status.leaving`).
+ * Each machine is recorded in the pool's status with a unique id before the provider is called, so that after
+ * a crash the same request is repeated and no machine is leaked.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { poolFinalizer } from '../../api/kinds/names.ts';
@@ -59,13 +60,16 @@ export function nodePoolController(
   return { ...definition, sources: [...definition.sources, calledBack] };
 }
 
-/** By what it says, or by what they know of it. */
+/**
+ * Returns the pools that a node may belong to, based on its pool label and on the machines listed in each
+ * pool's status.
+ */
 function poolsOf({ metadata: { name, labels } }: Node, { cache }: Caches): string[] {
   const said = labels?.[poolLabel];
   return [...(said === undefined ? [] : [said]), ...cache(NodePool).by(machineIndex, name).map(keyOf)];
 }
 
-/** Heartbeats do not. */
+/** Passes only node changes that affect a pool, ignoring heartbeats. */
 const whenItMatters: Predicate<Node> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 
@@ -74,7 +78,10 @@ function factsOf({ metadata, spec, status }: Node): unknown {
   return [metadata.labels, metadata.annotations, spec, ready];
 }
 
-/** The pools whose status depends on the tasks of this node: it is leaving, or may be kept for its volumes alone. */
+/**
+ * Returns the pools whose status depends on this node's tasks, because the node is draining or may be
+ * retained only for its volumes.
+ */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];
   const holdsData = cache(PersistentVolume).by(dataIndex, node).length > 0;
@@ -95,7 +102,7 @@ class PoolReconciler {
   readonly #calls: ProviderCalls;
   readonly #losses = new Losses();
   readonly #jumps = new ClockJumps();
-  /** Why tasks could not leave, by uid. */
+  /** The reason why each task's last eviction was refused, by task uid. */
   readonly #refusals = new Map<string, string>();
 
   constructor(calls: ProviderCalls) {
@@ -171,7 +178,10 @@ class PoolReconciler {
   }
 }
 
-/** What every node has stays until the node goes. */
+/**
+ * Returns whether a task must be evicted before its node is removed. Terminated tasks and PerNode (DaemonSet)
+ * tasks can stay.
+ */
 function mustLeave({ metadata, spec, status }: Task, { cache }: Caches): boolean {
   if (isTerminal(status.phase)) return false;
   return cache(Job).get(`${metadata.namespace}/${spec.job}`)?.spec.type !== 'PerNode';

@@ -1,4 +1,6 @@
-/** What is to be done about the machines of a pool, once its status says where each of them is. Pure. */
+/**
+ * Derives the steps to execute for a pool's machines from their phases in the pool's status. Pure functions.
+ */
 import type { Machine, Node, Task } from '../../api/kinds/resources.ts';
 import { isHeard } from './machine-step.ts';
 import type { Match } from './matching.ts';
@@ -6,18 +8,21 @@ import type { PoolView } from './view.ts';
 
 export type Step =
   | { do: 'provision' | 'release'; machine: Machine }
-  /** Labels and taints of the template. */
+  /** Applies the pool template's labels and taints to the node. */
   | { do: 'furnish'; node: Node; machine: Machine }
   | { do: 'cordon' | 'uncordon'; node: Node }
   | { do: 'evict'; task: Task }
-  /** Unless a task has come to it meanwhile. */
+  /** Deletes the drained node, unless a task has been bound to it in the meantime. */
   | { do: 'deleteEmpty'; node: Node }
-  /** Its machine is returned. */
+  /** Deletes a node whose machine has been deprovisioned. */
   | { do: 'delete'; node: Node };
 
-/** Says as which machine a node was given the labels and taints of its pool. */
+/** Marks a node that has received its pool's labels and taints. The value is the machine id. */
 export const furnishedAnnotation = 'gantry.dev/joined-as';
-/** On nodes that were cordoned to be returned, and by nobody else. */
+/**
+ * Marks nodes that this controller cordoned for deprovisioning, to distinguish them from nodes that a user
+ * cordoned.
+ */
 export const leavingAnnotation = 'gantry.dev/leaves-pool';
 
 export function decideSteps(matches: readonly Match[], view: PoolView): Step[] {
@@ -36,7 +41,8 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
       return node ? empty(node, view) : [];
     case 'Returning': {
       if (node && view.answerOf(machine)?.ok) return [{ do: 'delete', node }];
-      // It comes back at the last moment: nothing may start on it before it is clear whether it stays.
+      // If the node recovers during deprovisioning, cordon it so that no task starts there until it is clear
+      // whether the node stays.
       const keptFree = node && isHeard(node) ? cordon(node) : [];
       return isDue(machine, view) ? [{ do: 'release', machine }] : keptFree;
     }
@@ -61,7 +67,10 @@ function uncordon(node: Node): Step[] {
   return node.metadata.annotations?.[leavingAnnotation] === undefined ? [] : [{ do: 'uncordon', node }];
 }
 
-/** Cordoned first, and emptied when that is known. A task that nobody would make anew is waited for. */
+/**
+ * Returns the next steps to drain a node: cordon it, then evict its tasks, then delete it. Tasks without a
+ * controller are not evicted, because nothing would recreate them; the drain waits for them to finish.
+ */
 function empty(node: Node, view: PoolView): Step[] {
   if (!node.spec.unschedulable) return cordon(node);
   const tasks = view.tasksOn(node.metadata.name);

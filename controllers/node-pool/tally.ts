@@ -1,6 +1,6 @@
 /**
- * Counts what failed, says what happened, and asks for machines as far as that allows: a provider that is broken is asked
- * for ever fewer, and ever more seldom, until a machine joins.
+ * Counts provisioning failures, collects events, and requests new machines. After each failure, fewer
+ * machines are requested and the backoff grows, until a machine joins successfully.
  */
 import { arrivalSecondsAfter } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
@@ -9,7 +9,7 @@ import type { Happening } from '../../client/event-recorder.ts';
 import { type Answer, isAwaited, pauseMs, secondsOnItsWay } from './machine-step.ts';
 import { idPrefix, isNameless, type Match } from './matching.ts';
 
-const unsaid = 'is given up: a node came that does not say which machine it is';
+const unsaid = 'is no longer tracked: a node joined without a machine id label and may be this machine';
 
 export class Tally {
   readonly happenings: Happening[] = [];
@@ -46,12 +46,15 @@ export class Tally {
       this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unsaid));
     else if (phase === 'Returning' && answer && !answer.ok && now === 'Returning')
       this.#say('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
-    else if (now === undefined) this.#say('Normal', 'MachineReturned', `machine ${id} is returned`);
+    else if (now === undefined) this.#say('Normal', 'MachineReturned', `machine ${id} was deprovisioned`);
     else if (phase !== now && (now === 'Leaving' || now === 'Returning'))
       this.#say('Normal', `Machine${now}`, `machine ${id}${after?.message ? `: ${after.message}` : ''}`);
   }
 
-  /** While they fail, only a part of those that are wanted: half of it after each failure, and at least one. */
+  /**
+   * Returns the new machines to request. Each consecutive failure halves the number requested at once, down
+   * to a minimum of one.
+   */
   ask(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
     if (this.#retryTime !== undefined && Date.parse(this.#retryTime) > this.#nowMs) return [];
     const awaited = matches.filter(({ machine }) => isAwaited(machine)).length;
@@ -61,7 +64,7 @@ export class Tally {
     const since = timestamp(this.#nowMs);
     return Array.from({ length: Math.max(0, number) }, () => {
       const id = `${prefix}${++this.#asked}`;
-      this.#say('Normal', 'MachineAsked', `asked for machine ${id}`);
+      this.#say('Normal', 'MachineAsked', `requested machine ${id}`);
       return { id, phase: 'Asked', since };
     });
   }
@@ -76,13 +79,19 @@ export class Tally {
     };
   }
 
-  /** By the age of its node: this process may see it much later. */
+  /**
+   * Updates the estimated provisioning time. Uses the node's creation time, because this process may observe
+   * the node much later.
+   */
   #noteArrival(machine: Machine, node: Match['node']): void {
     const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
     this.#arrivalSeconds = arrivalSecondsAfter(this.#arrivalSeconds, secondsOnItsWay(machine, joinedMs));
   }
 
-  /** It speaks against the provider unless one has joined that was asked for after it: they stand in that order. */
+  /**
+   * Records a machine that did not join. It counts as a provider failure unless a machine that was requested
+   * later has joined. The status lists machines in request order.
+   */
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];
     const later = machines.slice(machines.findIndex((one) => one.id === id) + 1);

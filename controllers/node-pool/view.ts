@@ -1,25 +1,31 @@
-/** What decisions about a pool rest on, beside the pool itself. */
+/** The cluster state, other than the NodePool itself, that decisions about a pool are based on. */
 import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import type { Answer } from './machine-step.ts';
 
 export interface PoolView {
-  /** Of the cluster: those that may be of the pool. */
+  /** The nodes that may belong to the pool. */
   nodes: readonly Node[];
-  /** Any of the cluster, also one that a provider names only now. */
+  /** Looks up any node in the cluster by name, such as one that a provider has just returned. */
   nodeNamed: (name: string) => Node | undefined;
   nowMs: number;
-  /** A node of this name was looked for in the store, and is not there. */
+  /** Returns whether a live read confirmed that the named node does not exist. */
   isGone: (node: string) => boolean;
-  /** Not heard of for as long as the pool allows, while most others are. */
+  /**
+   * Returns whether the node has been unreachable for longer than the pool's lostAfter while most other nodes
+   * are reachable.
+   */
   isLost: (node: Node) => boolean;
-  /** Tasks that must have left a node before it goes. */
+  /** Returns the tasks that must leave a node before it is removed. */
   tasksOn: (node: string) => readonly Task[];
-  /** Volumes whose only copy is on a node, also when that node was deleted. Its machine is not released. */
+  /**
+   * Returns the volumes whose only copy is on a node, even if the Node was deleted. Such a machine is not
+   * deprovisioned.
+   */
   volumesOn: (node: string) => readonly PersistentVolume[];
-  /** Why a task does not leave, if it was told so. */
+  /** Returns the reason why the task's last eviction was refused, if it was. */
   refusalOf: (task: Task) => string | undefined;
   answerOf: (machine: Machine) => Answer | undefined;
   isCalled: (machine: Machine) => boolean;
-  /** Why no machine can be fetched or returned at all: what the operator has to do. */
+  /** Set if the provider cannot be called at all. The message tells the operator what to fix. */
   problem?: string | undefined;
 }

@@ -1,4 +1,7 @@
-/** What the queue controller has to know of jobs, of standalone tasks, and of tasks whose job is gone. Pure. */
+/**
+ * Converts jobs, standalone tasks and the tasks of deleted jobs into the inputs of the queue admission
+ * algorithm. Pure functions.
+ */
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
@@ -17,13 +20,16 @@ export function termsOf({ metadata, spec }: Queue): QueueTerms {
   return {
     name: metadata.name,
     guaranteed: resourceAmounts(spec.guaranteed),
-    // A queue that is to go lets nobody in any more.
+    // A queue that is being deleted admits no more tasks.
     limit: metadata.deletionTimestamp === undefined ? resourceAmounts(spec.limit) : { pods: 0 },
     weight: spec.weight,
   };
 }
 
-/** `priorityOf`: of a PriorityClass, by name; undefined: the default. */
+/**
+ * Converts a job to a queue applicant. `priorityOf` returns the value of the named PriorityClass, or of the
+ * default class if the name is undefined.
+ */
 export function applicantOf(job: Job, priorityOf: (className: string | undefined) => number): Applicant {
   const { metadata, spec, status } = job;
   const { tasks = 0, reserved = 0, held = 0 } = status.admission ?? {};
@@ -48,15 +54,15 @@ export function applicantOf(job: Job, priorityOf: (className: string | undefined
   };
 }
 
-/** A standalone task that has not ended applies like a job of one task. */
+/** Converts an active standalone task to a queue applicant, treating it as a job with one task. */
 export function standaloneApplicant(task: Task): Applicant {
   const { metadata, spec } = task;
   const isWaiting = waitsForQueue(task);
   const held = isWaiting ? 0 : 1;
-  // It takes nothing from the queue while it also has another scheduling gate.
+  // A task that also has another scheduling gate uses no queue capacity yet.
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
-  // A unit displaces no job before the time of its Reservation.
+  // A Reservation's placeholder task (unit) must not preempt any job before the Reservation's start time.
   const isPatient = isWaiting && metadata.annotations?.[patientAnnotation] !== undefined;
   return {
     queue: metadata.labels?.[queueLabel] ?? '',
@@ -79,7 +85,10 @@ function wantedNow(job: Job): number {
   return neededAtOnce(job) + surgeOf(job);
 }
 
-/** Of each task: the larger of before and after, while there may be both. */
+/**
+ * Returns the resources to charge per task. While old and new tasks may coexist, this is the larger of the
+ * old and new requests.
+ */
 function sizeOf(job: Job): ResourceAmounts {
   const size = requestsOfTasks(job);
   const { admission, observedGeneration, replicas = 0 } = job.status;
@@ -89,7 +98,10 @@ function sizeOf(job: Job): ResourceAmounts {
   return largerAmounts(size, resourceAmounts(admission.requests));
 }
 
-/** What was given for so many tasks is enough for how many of the size they have now? */
+/**
+ * Returns how many tasks of the current size (`requests`) fit in the capacity that was granted for `tasks`
+ * tasks of size `given`.
+ */
 function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmounts): number {
   return Object.entries(requests).reduce((least, [name, amount]) => {
     return amount > (given[name] ?? 0)
@@ -98,7 +110,10 @@ function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmou
   }, tasks);
 }
 
-/** Tasks whose job is gone or in another queue by now, and those that were taken from their owner, until they have ended. */
+/**
+ * Returns the active tasks that still use a queue's capacity although their job was deleted, moved to another
+ * queue, or no longer owns them.
+ */
 export function leftoversOf(tasks: readonly Task[], jobs: readonly Job[]): Leftover[] {
   const queues = new Map(jobs.map(({ metadata, spec }) => [metadata.uid, spec.queue]));
   return tasks.flatMap((task) => {
@@ -112,7 +127,7 @@ export function leftoversOf(tasks: readonly Task[], jobs: readonly Job[]): Lefto
   });
 }
 
-/** What frameworks have launched on behalf of queues, until it has ended. */
+/** Returns the queue and requests of each active task that a Mesos framework launched in a queue. */
 export function launchedOf(tasks: readonly Task[]): Leftover[] {
   return tasks.flatMap((task) => {
     const queue = task.metadata.labels?.[queueLabel];
@@ -121,7 +136,10 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
   });
 }
 
-/** A Pod or task without a job that has no queue label. In a namespace with a queue, it is older than the namespace's label or the upgrade. */
+/**
+ * Returns whether a task or Pod has neither a job nor a queue label. In a namespace with a queue, such a task
+ * predates the namespace's queue label or the upgrade that added it.
+ */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (
     spec.reservation === undefined &&
@@ -129,7 +147,10 @@ export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   );
 }
 
-/** Such tasks count in the queue of their namespace until they end. The queue did not admit them, so it never deletes them. */
+/**
+ * Returns the active tasks that have no queue label but are in a namespace with a queue. They count against
+ * that queue, but it never deletes them because it did not admit them.
+ */
 export function preexistingOf(
   namespaces: readonly Namespace[],
   tasksIn: (namespace: string) => readonly Task[],
@@ -143,7 +164,10 @@ export function preexistingOf(
   });
 }
 
-/** Users can change the owner of a task, but not these labels. */
+/**
+ * Returns whether a Mesos framework launched the task. Also checks the task's labels, because users can
+ * change its owner but not those labels.
+ */
 export function isOfFramework(task: Task): boolean {
   const isOfJob = task.metadata.labels?.[jobNameLabel] !== undefined;
   return controllerOf(task)?.kind === Framework.kind && !isOfJob && !isStandalone(task);

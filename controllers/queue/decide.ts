@@ -1,4 +1,7 @@
-/** What the queue controller decides, from queues and the jobs and standalone tasks in them: share-out.ts over objects. Pure. */
+/**
+ * Computes queue admissions and statuses by applying the algorithm in share-out.ts to Queue, Job and
+ * standalone Task objects. Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -19,17 +22,17 @@ import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
 import { type Applicant, type Leftover, type Shares, shareOut } from './share-out.ts';
 
-/** Of one decision after the other. */
+/** The maximum number of admission rounds that `settledQueues` simulates. */
 const maxTurns = 100;
 
 export interface QueueView {
   queues: readonly Queue[];
-  /** Those with a `spec.queue`. */
+  /** The jobs that have `spec.queue` set. */
   jobs: readonly Job[];
   priorityClasses: readonly PriorityClass[];
-  /** Those in queues. */
+  /** The tasks that have a queue label. */
   tasks: readonly Task[];
-  /** Tasks without a job that count in the queue of their namespace, but lack its label. */
+  /** Tasks that have no job and no queue label, but count against their namespace's queue. */
   preexisting?: readonly Leftover[];
 }
 
@@ -37,9 +40,9 @@ export interface QueueDecision {
   queue: Queue;
   status: Queue['status'];
   admissions: readonly { job: Job; admission: NonNullable<Job['status']['admission']> }[];
-  /** Standalone tasks whose gate is to be removed. */
+  /** Admitted standalone tasks whose queue scheduling gate should be removed. */
   released: readonly Task[];
-  /** Standalone tasks that are to be deleted, as their capacity is taken back. */
+  /** Standalone tasks to delete because the queue is reclaiming their capacity. */
   preempted: readonly Task[];
 }
 
@@ -86,7 +89,10 @@ export function decideQueues({
   });
 }
 
-/** Of a unit: the lowest priority of the work that runs with its Reservation's label. A waiting unit must not displace that work. */
+/**
+ * For a Reservation's placeholder task (unit), returns the lowest priority among the admitted work that uses
+ * the Reservation. A waiting placeholder must not preempt that work.
+ */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);
   if (reservation === undefined) return Number.POSITIVE_INFINITY;
@@ -97,7 +103,10 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   );
 }
 
-/** Shares out what Reservations do not cover, and adds what they do. */
+/**
+ * Allocates queue capacity to the tasks that no Reservation covers, then adds the tasks that Reservations do
+ * cover.
+ */
 function sharesOf(
   queues: readonly QueueTerms[],
   applicants: readonly Applicant[],
@@ -138,7 +147,10 @@ function sharesOf(
   return { ...shares, tasks: counts };
 }
 
-/** What it comes to when all that is told to end has ended, and nobody comes or goes. */
+/**
+ * Simulates the steady state: the admissions after all preempted tasks have terminated, assuming that no jobs
+ * are added or removed.
+ */
 export function settledQueues(view: QueueView): QueueDecision[] {
   let jobs = view.jobs.map(withTasksEnded);
   let tasks = view.tasks.filter(
@@ -167,7 +179,7 @@ export function settledQueues(view: QueueView): QueueDecision[] {
   }
 }
 
-/** All that it may no longer have. */
+/** Returns the job as it will be once the tasks beyond its admitted count have terminated. */
 function withTasksEnded(job: Job): Job {
   const { admission } = job.status;
   if (!admission) return job;

@@ -1,7 +1,8 @@
 /**
- * What queues have of what there is to share, which is the sum of their guarantees. What no queue has a guarantee of is
- * not shared: there is enough of it, but for limits. Where jobs have more than that, because a guarantee was lowered or is
- * the first, there is as much as they have: so nobody has to end before somebody else wants what is guaranteed.
+ * Tracks each queue's usage of the shared capacity, which is the sum of all queue guarantees. A resource that
+ * no queue has a guarantee for is constrained only by limits. If jobs already use more than the sum, because
+ * a guarantee was lowered or newly added, the shared capacity is raised to their usage. No task is then
+ * preempted until another queue claims its guarantee.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -17,7 +18,7 @@ export class Ledger {
   readonly #taken: ResourceAmounts = {};
   readonly #used = new Map<string, ResourceAmounts>();
 
-  /** `had`: by all jobs, before anything is decided. */
+  /** `had` is the total usage of all jobs before this round of decisions. */
   constructor(queues: readonly QueueTerms[], had: ResourceAmounts = {}) {
     for (const { name, guaranteed } of queues) {
       this.#used.set(name, {});
@@ -27,18 +28,21 @@ export class Ledger {
       this.#shared[name] = Math.max(all, had[name] ?? 0);
   }
 
-  /** `queue`: one of those the ledger is of. */
+  /** Returns a queue's current usage. The queue must be one of the queues passed to the constructor. */
   usedBy({ name }: QueueTerms): ResourceAmounts {
     return this.#used.get(name)!;
   }
 
-  /** `count` tasks more (or fewer, when negative) of this size. */
+  /** Adds `count` tasks with the given requests to the queue's usage. A negative count subtracts them. */
   charge(queue: QueueTerms, requests: ResourceAmounts, count: number): void {
     addAmounts(this.usedBy(queue), requests, count);
     addAmounts(this.#taken, requests, count);
   }
 
-  /** How many more tasks of this size there is room for, in the queue's limit and in what is shared. */
+  /**
+   * Returns how many more tasks with these requests fit within both the queue's limit and the shared
+   * capacity.
+   */
   room(queue: QueueTerms, requests: ResourceAmounts): number {
     return Math.min(this.roomInLimit(queue, requests), fitting(requests, this.#shared, this.#taken));
   }
@@ -47,26 +51,26 @@ export class Ledger {
     return fitting(requests, queue.limit, this.usedBy(queue));
   }
 
-  /** How many more there is room for in what is the queue's own. */
+  /** Returns how many more tasks with these requests fit within the queue's guarantee. */
   roomInGuarantee(queue: QueueTerms, requests: ResourceAmounts): number {
     const own: ResourceAmounts = {};
     for (const name of Object.keys(this.#shared)) own[name] = queue.guaranteed[name] ?? 0;
     return fitting(requests, own, this.usedBy(queue));
   }
 
-  /** The resources there is too little of for so many more tasks of this size. */
+  /** Returns the names of the resources that are insufficient for `count` more tasks with these requests. */
   shortOf(queue: QueueTerms, requests: ResourceAmounts, count: number): string[] {
     return Object.keys(requests).filter((name) => this.room(queue, { [name]: requests[name] ?? 0 }) < count);
   }
 
-  /** Whether the queue has more than its own. */
+  /** Returns whether the queue uses more of a resource than its guarantee. */
   hasBorrowed(queue: QueueTerms, resource: string): boolean {
     return (this.usedBy(queue)[resource] ?? 0) > (queue.guaranteed[resource] ?? 0);
   }
 
   /**
-   * Its dominant share (DRF, NSDI'11) of what is shared, by its weight, of what it has beyond its own: who has the least
-   * goes first.
+   * Returns the queue's weighted dominant share (Dominant Resource Fairness, NSDI'11), counting only usage
+   * above its guarantee. The queue with the lowest share is served first.
    */
   borrowedShare(queue: QueueTerms): number {
     let share = 0;
@@ -79,7 +83,10 @@ export class Ledger {
   }
 }
 
-/** How many tasks of this size fit into what is left of each resource that `most` names. */
+/**
+ * Returns how many tasks with these requests fit between `used` and `most`. Resources that `most` does not
+ * list are unlimited.
+ */
 function fitting(requests: ResourceAmounts, most: ResourceAmounts, used: ResourceAmounts): number {
   let count = Number.POSITIVE_INFINITY;
   for (const [name, amount] of Object.entries(requests)) {

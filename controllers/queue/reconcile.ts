@@ -1,10 +1,11 @@
 /**
- * The queue controller: decides how many tasks the jobs in queues may have, and which standalone tasks may run (share-out.ts),
- * all of them together.
+ * The queue controller. For all queues together, it decides how many tasks each queued job may run and which
+ * standalone tasks may start (see share-out.ts).
  *
- * The caches only say whether there may be something to do. It is decided once more over queues and jobs as they are, in
- * this order, and what a queue gives is written in one transaction with what it has: if anybody else has given of it
- * meanwhile, as who launches tasks of frameworks does, that fails. So a queue never gives more than its limit (guarantee R7).
+ * The caches are used only to detect that there may be work to do. The decision is then repeated on live
+ * reads of the queues and then the jobs. Admissions are written in one transaction with the queue's status,
+ * which fails if another writer, such as the Mesos task launcher, has allocated from the queue in the
+ * meantime. A queue therefore never exceeds its limit (guarantee R7).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -30,15 +31,15 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
 
-/** One decision for all queues: one key. */
+/** Maps every change to a single work queue key, because all queues are decided together. */
 const all = (): string[] => ['queues'];
-/** From a change to the decision: each looks at all jobs in queues. */
+/** How long changes are batched before a reconcile, since each reconcile examines every queued job. */
 const gatherMs = 50;
-/** Of tasks, by the queue of their job. */
+/** The name of the cache index of tasks by their queue label. */
 const queueIndex = 'queue';
-/** Of tasks without a job or a queue label, by namespace. */
+/** The name of the cache index, by namespace, of tasks that have neither a job nor a queue label. */
 const unqueuedIndex = 'unqueued';
-/** A transaction takes a hundred writes, and one is the queue's. */
+/** A transaction allows 100 writes, one of which updates the queue's status. */
 const changesPerWrite = 99;
 
 const whenItCounts: Predicate<Job> = (change) =>
@@ -59,7 +60,10 @@ const whenUnqueuedChanges: Predicate<Task> = (change) => {
   return !isDeepStrictEqual(loadOf(change.old), loadOf(change.object));
 };
 
-/** Of the tasks of a job, the job's status says when they have ended. */
+/**
+ * Returns the task properties whose changes trigger a reconcile. The termination of a job's task is not among
+ * them, because the job's status reports it.
+ */
 function taskFactsOf(task: Task): unknown {
   const { metadata, spec, status } = task;
   const owner = controllerOf(task);
@@ -105,17 +109,18 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     !decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached), preexisting }).some(isNews)
   )
     return;
-  // First the queues: whatever was given since then is known by them.
+  // List the queues first, so that any allocation made after this read causes a conflict when the queue's
+  // status is written.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
   const tasks = [
     ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
     ...(await launchedTasks(client)),
-    // The cache may not know of the last ones that were released.
+    // List standalone tasks live, because the cache may not show the most recently admitted ones.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
   const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(isNews);
-  // What is reserved for some is taken from others before.
+  // Write the decisions that take capacity away before the ones that reserve it for other jobs.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
     await write(decision, client);
@@ -125,7 +130,10 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   }
 }
 
-/** As they are: the cache may not know of the last ones yet, which the queues count. */
+/**
+ * Lists the tasks of Mesos frameworks from the API server. The cache may be missing recent tasks that the
+ * queues already count.
+ */
 async function launchedTasks(client: Client): Promise<Task[]> {
   const frameworks = await client.list(Framework, { limit: 1 });
   if (frameworks.items.length === 0) return [];
@@ -142,13 +150,16 @@ function isNews(decision: QueueDecision): boolean {
   return admissions.some(isChange) || !isDeepStrictEqual(status, queue.status) || isOver(decision);
 }
 
-/** A job that wants tasks is told of none as well: so it knows that there is such a queue. */
+/**
+ * Returns whether a job's admission needs to be written. A job that needs tasks also gets an admission of
+ * zero, which shows that its queue exists.
+ */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;
   return before ? !isDeepStrictEqual(admission, before) : !isFinished(job) && neededAtOnce(job) > 0;
 }
 
-/** Whether a queue that is to go has no tasks left. */
+/** Returns whether a queue that is being deleted has no tasks left, so that its finalizer can be removed. */
 function isOver({ queue: { metadata }, status }: QueueDecision): boolean {
   const isHeld = metadata.finalizers?.includes(queueFinalizer) === true;
   return metadata.deletionTimestamp !== undefined && isHeld && Object.keys(status.used).length === 0;
@@ -161,7 +172,10 @@ function newlyReserved(admissions: readonly Admission[]): number {
   );
 }
 
-/** What a queue gives is written with the queue, which changes each time: of two that decided on one state, one fails. */
+/**
+ * Writes a queue's admissions in transactions that also update its status. The status changes on every write,
+ * so if two writers decide from the same state, one fails with a conflict.
+ */
 async function write(decision: QueueDecision, client: Client): Promise<void> {
   const { queue, status, admissions, released, preempted } = decision;
   const ofJobs = admissions
@@ -188,7 +202,7 @@ function patchOf({ job: { metadata, spec }, admission }: Admission): Write {
     patch: {
       type: 'json',
       body: [
-        // It is not for another job of the same name, nor for one that has gone to another queue.
+        // Fail the patch if the job was recreated under the same name or moved to another queue.
         { op: 'test', path: '/metadata/uid', value: metadata.uid },
         { op: 'test', path: '/spec/queue', value: spec.queue },
         { op: 'add', path: '/status/admission', value: admission },

@@ -1,7 +1,7 @@
 /**
- * Calls that are under way, and how the last ones ended. They take minutes, so nobody waits for them: when one ends, its
- * pool is looked at again. Nothing rests on what is remembered here; a call that is forgotten is made again, for the same
- * machine.
+ * Tracks in-flight provider calls and their latest results. Calls can take minutes, so they run in the
+ * background and enqueue their pool when they finish. Correctness does not depend on this state: a forgotten
+ * call is repeated with the same machine id.
  */
 
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
@@ -15,21 +15,24 @@ import { environmentOf, machineRequest, readAnswer, type Verb } from './request.
 import { askWebhook } from './webhook.ts';
 
 export interface ProviderOptions {
-  /** The programs that may be run; absent: none. */
+  /** The directory of provider executables that may be run. If unset, none may be run. */
   directory?: string | undefined;
-  /** Ends with the term of leadership, and all calls with it. */
+  /** Aborted when this process loses leadership, which cancels all provider calls. */
   signal: AbortSignal;
 }
 
-/** Each may be a process. Beside these, every pool has one call to fetch and one to return that wait for no other pool. */
+/**
+ * Limits concurrent provider calls across all pools, since each may start a process. In addition, every pool
+ * has one provision slot and one release slot of its own.
+ */
 const sharedCallsAtOnce = 16;
 
 export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
-  /** By pool. */
+  /** The dedicated provision and release slots, by pool name. */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
-  /** By pool and machine; undefined: under way. */
+  /** The latest call for each pool and machine. `answer` is unset while the call is in flight. */
   readonly #calls = new Map<string, { about: string; answer?: Answer }>();
   #onEnd: (pool: string) => void = () => {};
 
@@ -37,12 +40,17 @@ export class ProviderCalls {
     this.#options = options;
   }
 
-  /** Replaces who was told before. */
+  /**
+   * Sets the callback that receives the pool's name when a call finishes, replacing any previous callback.
+   */
   tell(onEnd: (pool: string) => void): void {
     this.#onEnd = onEnd;
   }
 
-  /** Why nothing can be fetched or returned, whatever the machine. */
+  /**
+   * Returns the reason why the pool's provider cannot be called at all, such as a missing executable, or
+   * undefined if it can.
+   */
   async problemOf({ spec }: NodePool): Promise<string | undefined> {
     const { directory } = this.#options;
     const problems = await Promise.all(
@@ -66,7 +74,8 @@ export class ProviderCalls {
       call.answer = await this.#call(pool.spec[verb], { pool, verb, machine, client });
       this.#onEnd(name);
     };
-    // It stands in both lines, so that a provider that hangs holds up no other.
+    // Queue the call for both the pool's own slot and a shared slot, and run it in the first that frees up,
+    // so that a hung provider cannot block other pools.
     void this.#ownOf(name)[verb].run(callOnce);
     void this.#shared.run(callOnce);
   }
@@ -82,13 +91,16 @@ export class ProviderCalls {
     return call !== undefined && call.answer === undefined;
   }
 
-  /** Of the call for what the machine is in now; what was asked of it before is of no interest any more. */
+  /**
+   * Returns the result of the call for the machine's current phase and attempt. Results of earlier calls are
+   * ignored.
+   */
   answerOf(pool: NodePool, machine: Machine): Answer | undefined {
     const call = this.#calls.get(keyOf(pool, machine));
     return call?.about === phaseOf(machine) ? call.answer : undefined;
   }
 
-  /** Of machines that are no more. */
+  /** Discards the results for machines that are no longer in the pool's status. */
   forget(pool: NodePool): void {
     const known = new Set((pool.status.machines ?? []).map((machine) => keyOf(pool, machine)));
     for (const [key, { answer }] of this.#calls)
@@ -103,9 +115,11 @@ export class ProviderCalls {
     const { directory, signal } = this.#options;
     const request = machineRequest(pool, verb, machine);
     const limits = { timeoutMs: durationMs(timeout) ?? 0, signal };
-    if (signal.aborted) return { ok: false, message: 'was not called: the controllers end' };
+    if (signal.aborted)
+      return { ok: false, message: 'was skipped because the controller manager is shutting down' };
     if (webhook) return askWebhook({ webhook, client, request, ...limits });
-    if (directory === undefined || command === undefined) return { ok: false, message: 'has no program' };
+    if (directory === undefined || command === undefined)
+      return { ok: false, message: 'has no provider command or webhook configured' };
     const environment = environmentOf(request);
     const said = await runProgram({ directory, command, environment, input: request, ...limits });
     return said.ok ? readAnswer(said.text) : said;

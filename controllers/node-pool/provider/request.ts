@@ -1,6 +1,4 @@
-/**
- * What a provider is told, and what it may answer.
- */
+/** The request that is sent to a machine provider, and the parsing of its response. */
 import { templateLabels, templateResources } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
@@ -9,15 +7,21 @@ import type { Answer } from '../machine-step.ts';
 
 export type Verb = 'provision' | 'release';
 
-/** As JSON: on the standard input of a program, and as the body of a webhook's request. */
+/** A provider request. It is sent as JSON on a command's standard input or in a webhook's request body. */
 export interface MachineRequest {
-  /** The same id comes again when it is not known how the last call ended: no second machine may come of it. */
+  /**
+   * The operation to perform. Providers must be idempotent: if a call's outcome is unknown, it is repeated
+   * with the same machine id.
+   */
   do: Verb;
   machine: string;
   pool: string;
-  /** Its node, if it has joined. */
+  /** The name of the machine's node, if it has joined the cluster. */
   node?: string;
-  /** What the machine is to be like: for the agent's --labels and --taints. */
+  /**
+   * The resources that the machine should have. The provider passes `labels` and `taints` to the agent's
+   * --labels and --taints flags.
+   */
   resources: ResourceList;
   labels: Record<string, string>;
   taints: string[];
@@ -36,7 +40,7 @@ export function machineRequest(pool: NodePool, verb: Verb, { id, node }: Machine
   };
 }
 
-/** The same for programs that read no JSON. */
+/** Returns the request as environment variables, for provider commands that do not parse JSON. */
 export function environmentOf(request: MachineRequest): Record<string, string> {
   const { machine, pool, node = '', resources, labels, taints } = request;
   return {
@@ -53,11 +57,14 @@ export function environmentOf(request: MachineRequest): Record<string, string> {
   };
 }
 
-/** Of an answer, or of the words of a failure, nobody needs more. */
+/** The maximum number of bytes read from a provider's response or error output. */
 export const maxAnswerBytes = 65_536;
 const maxWords = 500;
 
-/** Success may say by which name the node joins: `{"node": "ip-10-0-0-7"}`. Any other text says nothing. */
+/**
+ * Parses the output of a successful provider call. The last line may name the node, as in `{"node":
+ * "ip-10-0-0-7"}`. Any other output is ignored.
+ */
 export function readAnswer(text: string): Answer {
   const last = text.trim().split('\n').at(-1) ?? '';
   if (!last.startsWith('{')) return { ok: true };
@@ -72,12 +79,14 @@ export function readAnswer(text: string): Answer {
   if (typeof node !== 'string' || dnsSubdomainError(node))
     return {
       ok: false,
-      message: `answered with the node ${wordsOf(JSON.stringify(node))}, which is no name of one`,
+      message: `got an invalid node name from the provider: ${wordsOf(JSON.stringify(node))}`,
     };
   return { ok: true, node };
 }
 
-/** Somebody else's text as one line of plain text. */
+/**
+ * Reduces a provider's output to one line of limited length, without escape sequences or control characters.
+ */
 export function wordsOf(text: string): string {
   const plain = text
     // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is taken out

@@ -1,6 +1,7 @@
 /**
- * Asks a provider over HTTPS, or over HTTP on this machine. No redirect is followed, and the token of a Secret goes only to
- * the host that the Secret names: who may write a pool may not learn it.
+ * Calls a machine provider webhook over HTTPS, or over HTTP on localhost. Redirects are not followed, and a
+ * Secret's token is sent only to the host that the Secret names, so that permission to edit a pool does not
+ * reveal the token.
  */
 import { request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
@@ -26,7 +27,7 @@ export interface WebhookCall {
   signal: AbortSignal;
 }
 
-/** Never rejects. */
+/** Sends the request to the webhook. Never rejects: errors are returned as a failed result. */
 export async function askWebhook({
   webhook,
   request,
@@ -41,10 +42,10 @@ export async function askWebhook({
     const { status, text } = await post(webhook, { body: JSON.stringify(request), token, signal: limit });
     if (status >= 200 && status < 300) return readAnswer(text);
     const words = wordsOf(text);
-    return { ok: false, message: `${host} answered with ${status}${words && `: ${words}`}` };
+    return { ok: false, message: `${host} responded with HTTP ${status}${words && `: ${words}`}` };
   } catch (error) {
     const isLate = error instanceof Error && (error.cause ?? error) instanceof DOMException;
-    const why = isLate ? `did not answer within ${timeoutMs / 1000} s` : wordsOf(messageOf(error));
+    const why = isLate ? `did not respond within ${timeoutMs / 1000} s` : wordsOf(messageOf(error));
     return { ok: false, message: `${host}: ${why}` };
   }
 }
@@ -53,18 +54,19 @@ async function tokenFor({ url, secret: name }: Webhook, client: Client): Promise
   if (name === undefined) return undefined;
   const where = `secret ${systemNamespace}/${name}`;
   const secret = await client.get(Secret, { namespace: systemNamespace, name }).catch((error: unknown) => {
-    if (hasReason(error, 'NotFound')) throw new Error(`there is no ${where}`);
+    if (hasReason(error, 'NotFound')) throw new Error(`${where} not found`);
     throw error;
   });
   const read = (key: string): string =>
     Buffer.from(secret.data?.[key] ?? '', 'base64')
       .toString()
       .trim();
-  if (secret.type !== secretType) throw new Error(`${where} is not of the type ${secretType}`);
+  if (secret.type !== secretType) throw new Error(`${where} must have type ${secretType}`);
   const { host } = new URL(url);
-  if (read('host') !== host) throw new Error(`${where} is not for this host: its key host must be ${host}`);
+  if (read('host') !== host)
+    throw new Error(`${where} is for a different host: its "host" key must be ${host}`);
   const token = read('token');
-  if (!/^[\x21-\x7e]+$/.test(token)) throw new Error(`${where} has no token`);
+  if (!/^[\x21-\x7e]+$/.test(token)) throw new Error(`${where} has no valid "token" key`);
   return token;
 }
 
