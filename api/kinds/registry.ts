@@ -1,4 +1,7 @@
-/** The only list of kinds. To add one: write its file, put it here and into `names.ts` and `resources.ts` (views: `names.ts` alone). */
+/**
+ * The list of built-in kinds. To add a kind, define it in its own file and add it here, to `names.ts` and,
+ * unless it is a view, to `resources.ts`.
+ */
 
 import { namespaceKind } from './access/namespace.ts';
 import { clusterRoleKind, roleKind } from './access/role.ts';
@@ -75,7 +78,8 @@ import { statefulSetKind } from './workloads/stateful-set.ts';
 import { podTemplateKind } from './workloads/stored-template.ts';
 
 export const builtinKinds: readonly AnyKind[] = [
-  // Before Gantry's own: in discovery, the first group with jobs is whose kubectl means.
+  // Listed before Gantry's Job and CronJob because kubectl resolves `jobs` to the first group in discovery
+  // that has them.
   anyKind(batchJobKind),
   anyKind(batchCronJobKind),
   anyKind(jobKind),

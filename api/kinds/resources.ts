@@ -1,16 +1,16 @@
 /**
- * The kinds as clients hold them: names at run time, the object's type at compile time. Loads no schema,
- * so a process that only talks to the API starts fast.
+ * Typed handles that clients use for each kind: its names at run time and its object type at compile time.
+ * Loads no schemas, so that API clients start quickly.
  *
- *   const web = await client.get(Job, { namespace: 'default', name: 'web' });   // web: Job
+ *   const web = await client.get(Job, { namespace: 'default', name: 'web' }); // web: Job
  */
 import type { KubeObject } from '../meta/object-meta.ts';
 import { apiVersionOf, type KindNames, names } from './names.ts';
 
 export interface Resource<T extends KubeObject> extends KindNames {
-  /** `group/version` as objects carry it. */
+  /** The `group/version` string, as in an object's apiVersion. */
   apiVersion: string;
-  /** Exists for the compiler alone. */
+  /** Carries the object type for the compiler; never set at run time. */
   readonly objectType?: T;
 }
 
@@ -189,7 +189,7 @@ export const ReferenceGrant = resource<import('./gateways/reference-grant.ts').R
 );
 export type ReferenceGrant = import('./gateways/reference-grant.ts').ReferenceGrant;
 
-/** Kinds that only their own clients act upon. */
+/** Kinds that Gantry stores mainly for third-party controllers to act on. */
 const foreignResources = [
   names.ServiceCIDR,
   names.IPAddress,
@@ -207,7 +207,7 @@ const foreignResources = [
   names.PriorityLevelConfiguration,
 ].map((kindNames) => resource<KubeObject>(kindNames));
 
-/** Every built-in kind, what makes others before what is made: who empties something goes in this order. */
+/** All built-in kinds, with owners before the objects that they create. Bulk deletion follows this order. */
 export const builtinResources: readonly Resource<KubeObject>[] = [
   HorizontalPodAutoscaler,
   Workflow,

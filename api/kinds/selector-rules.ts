@@ -1,4 +1,4 @@
-/** Rules of label selectors inside specs, and of the lists of label keys that are added to them. */
+/** Validates label selectors in specs, and label key lists such as `matchLabelKeys`. */
 import type { Cause } from '../meta/api-error.ts';
 import type { LabelSelector } from '../meta/label-selector.ts';
 import { labelValueError, qualifiedNameError } from '../meta/names.ts';
@@ -29,7 +29,10 @@ export function validateSelector(selector: LabelSelector | undefined, path: stri
   ];
 }
 
-/** `matchLabelKeys` and the like: labels by name, none of them already in the selector they add to. */
+/**
+ * Validates `matchLabelKeys` and similar lists: each key must be a valid label name that the selector does
+ * not already use.
+ */
 export function labelKeyClashes(
   keys: readonly string[],
   selector: LabelSelector | undefined,

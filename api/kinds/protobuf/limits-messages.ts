@@ -1,4 +1,7 @@
-/** How much there may be: ResourceQuota, LimitRange (core/v1) and HorizontalPodAutoscaler (autoscaling/v2). Read by notation.ts. */
+/**
+ * Protobuf message definitions for ResourceQuota, LimitRange (core/v1) and HorizontalPodAutoscaler
+ * (autoscaling/v2), parsed by notation.ts.
+ */
 export const limitsMessages = `
 HorizontalPodAutoscaler: 1 metadata ObjectMeta, 2 spec! HorizontalPodAutoscalerSpec,
   3 status HorizontalPodAutoscalerStatus

@@ -1,4 +1,4 @@
-/** The schema of a kind whose fields are told in a table. */
+/** Derives the schema of a kind from its protobuf message definitions (notation.ts). */
 import Type, { type TSchema } from 'typebox';
 import type { KindNames } from '../names.ts';
 import {
@@ -36,15 +36,15 @@ export const kindMessages = [
 
 const table = readMessages(kindMessages);
 
-/** Messages that other kinds have as well. */
+/** The schemas of messages that are shared with other kinds. */
 const knownShapes: Readonly<Record<string, TSchema>> = {
   ObjectMeta: objectMetaShape,
   LabelSelector: labelSelectorShape,
   ObjectReference: objectReferenceShape,
   Condition: (conditionsShape as unknown as { items: TSchema }).items,
   NodeSelector: closedObject({ nodeSelectorTerms: nodeSelectorTermsShape }),
-  Toleration: kept('What of a node is put up with.'),
-  PersistentVolumeSpec: kept('A volume.'),
+  Toleration: kept('A toleration for a node taint.'),
+  PersistentVolumeSpec: kept('The specification of a persistent volume.'),
   TypedLocalObjectReference: closedObject({
     apiGroup: optional(Type.String()),
     kind: Type.String(),
@@ -59,15 +59,15 @@ const scalarShapes: Readonly<Record<ScalarType, TSchema>> = {
   flag: Type.Boolean(),
   time: Type.String({ format: 'date-time' }),
   microTime: Type.String({ format: 'date-time' }),
-  quantity: quantity('An amount.'),
+  quantity: quantity('A resource quantity.'),
   intOrText: Type.Unsafe({
     anyOf: [{ type: 'integer' }, { type: 'string' }],
     'x-kubernetes-int-or-string': true,
   }),
-  json: kept('Whatever its reader knows.'),
+  json: kept('Arbitrary JSON, interpreted by its consumer.'),
 };
 
-/** `message`: where it has another name than its kind. */
+/** Builds a kind's schema from its protobuf message. Pass `message` if its name differs from the kind's. */
 export function kindShape(kindNames: KindNames, description: string, message = kindNames.kind): TSchema {
   const { metadata: _metadata, status, ...properties } = propertiesOf(message);
   return objectShape(

@@ -1,4 +1,7 @@
-/** Ingress, IngressClass, NetworkPolicy, ServiceCIDR and IPAddress (networking.k8s.io/v1), and Endpoints (core/v1). Read by notation.ts. */
+/**
+ * Protobuf message definitions for Ingress, IngressClass, NetworkPolicy, ServiceCIDR, IPAddress
+ * (networking.k8s.io/v1) and Endpoints (core/v1), parsed by notation.ts.
+ */
 export const networkingMessages = `
 Ingress: 1 metadata ObjectMeta, 2 spec IngressSpec, 3 status IngressStatus
 IngressClass: 1 metadata ObjectMeta, 2 spec IngressClassSpec

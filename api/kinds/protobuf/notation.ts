@@ -1,12 +1,17 @@
 /**
- * The notation of messages: which field has which number (in Kubernetes' protobuf), name and type. Kinds of which little more
- * is to be said have their schema from it (message-shape.ts), and the API server reads bodies by it
- * (api/server/protobuf).
+ * Parses a compact notation for Kubernetes protobuf messages. The API server uses it to decode request bodies
+ * (api/server/protobuf), and simple kinds derive their schema from it (message-shape.ts).
  *
- * A field is its number, its name in JSON and its type; without a type it is text. `[]` is a list and `{}` a map of the
- * type, `[name]` a list whose items are told apart by their names, `A|B` one of these words. `!` is for what must be there, and
- * `=` gives what counts otherwise. `...` is a message whose fields stand among those around it, and `-` a field that is
- * passed over. `?` is for what Go writes as 0 or false where nothing was said: so it is read as nothing.
+ * A field is written as its number, JSON name and type (text by default), with these markers:
+ *   T[]      a list of T
+ *   T[name]  a list of T whose items are keyed by `name`
+ *   {T}      a map of T
+ *   A|B      an enum
+ *   name!    a required field
+ *   name=x   a field that defaults to x
+ *   ...T     a message whose fields are inlined into the parent
+ *   -        an ignored field
+ *   T?       0 or false means unset, because Go encodes the unset field that way
  */
 
 export const scalarTypes = [
@@ -26,16 +31,19 @@ export interface FieldRule {
   name: string;
   /** A ScalarType or the name of a message. */
   type: string;
-  /** `inlined`: its fields stand among those around it; `ignored`: it is passed over. */
+  /**
+   * The field's cardinality. `inlined` fields are merged into the parent message, and `ignored` fields are
+   * skipped.
+   */
   form: 'one' | 'list' | 'map' | 'inlined' | 'ignored';
-  /** Go writes 0 or false where nothing was said. */
+  /** Whether 0 or false means unset, because Go encodes the unset field that way. */
   isZeroUnset: boolean;
   isRequired: boolean;
-  /** What counts where nothing is said. */
+  /** The default value. */
   given?: string;
-  /** The only ones that are taken. */
+  /** The allowed values of an enum. */
   words?: string[];
-  /** Of a list: the members that tell its items apart. */
+  /** For a list, the fields that identify an item. */
   keys?: string[];
 }
 

@@ -1,4 +1,4 @@
-/** What drivers of CSI say of themselves and do (storage.k8s.io/v1). Read by notation.ts. */
+/** Protobuf message definitions for the CSI kinds (storage.k8s.io/v1), parsed by notation.ts. */
 export const storageMessages = `
 CSINode: 1 metadata ObjectMeta, 2 spec! CSINodeSpec
 CSIDriver: 1 metadata ObjectMeta, 2 spec! CSIDriverSpec

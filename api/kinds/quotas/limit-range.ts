@@ -1,6 +1,7 @@
 /**
- * LimitRange (core/v1): what containers, pods and claims of a namespace may ask for, and what containers ask for that say
- * nothing. It counts for what is created after it (api/server/admission/limit-ranges.ts).
+ * LimitRange (core/v1): resource constraints for the containers, pods and PersistentVolumeClaims of a
+ * namespace, and defaults for containers. It applies only to objects created after it
+ * (api/server/admission/limit-ranges.ts).
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -22,7 +23,8 @@ export interface LimitRange extends KubeObject {
   spec?: { limits: LimitRangeItem[] };
 }
 
-const description = 'What containers, pods and claims of a namespace may ask for.';
+const description =
+  'A LimitRange sets resource constraints and defaults for the containers, pods and PersistentVolumeClaims of a namespace.';
 
 export const limitRangeKind = defineKind<LimitRange>({
   ...names.LimitRange,
@@ -39,7 +41,10 @@ export const limitRangeKind = defineKind<LimitRange>({
   },
 });
 
-/** What is not said follows from what is: the limit from the most, the request from the limit or the least. */
+/**
+ * Fills in missing defaults: the default limit from `max`, and the default request from the default limit or
+ * else `min`.
+ */
 function fillContainerItem(item: LimitRangeItem): void {
   const limit = { ...item.max, ...item.default };
   const request = { ...item.min, ...limit, ...item.defaultRequest };
@@ -47,7 +52,7 @@ function fillContainerItem(item: LimitRangeItem): void {
   if (Object.keys(request).length > 0) item.defaultRequest = request;
 }
 
-/** Each must not be more than those after it. */
+/** The fields of a LimitRange item in ascending order: no value may exceed a later one. */
 const inOrder = [
   ['min', 'min value'],
   ['defaultRequest', 'default request value'],

@@ -1,6 +1,7 @@
 /**
- * What an object uses of a quota, by the names a quota has for it: `pods`, `requests.cpu`, `count/deployments.apps`.
- * Pure. Amounts are those of resourceAmounts: cpu in milli, all else in whole units.
+ * Computes an object's quota usage, keyed by quota resource name: `pods`, `requests.cpu`,
+ * `count/deployments.apps`. CPU is in millicores and everything else in whole units, as in resourceAmounts.
+ * Pure functions.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
@@ -20,7 +21,7 @@ type Kind = Pick<KindNames, 'group' | 'plural'>;
 const is = (kind: Kind, other: Kind): boolean => kind.group === other.group && kind.plural === other.plural;
 export const isTaskKind = (kind: Kind): boolean => is(kind, names.Task);
 
-/** What a quota calls the unit of a name's resource: `requests.cpu` and `cpu` are both cpu. */
+/** Returns the resource behind a quota name: both `requests.cpu` and `cpu` give `cpu`. */
 const resourceOf = (name: string): string => name.replace(/^(?:requests|limits)\./, '');
 
 export function hardAmounts({ spec }: ResourceQuota): ResourceAmounts {
@@ -36,12 +37,12 @@ export function shownAmount(name: string, amount: number): string {
   return formatAmount(resourceOf(name), amount);
 }
 
-/** What a quota calls the number of such objects. */
+/** Returns the quota resource names that count objects of this kind. */
 export function countNames({ group, plural }: Kind): string[] {
   return group === '' ? [`count/${plural}`, plural] : [`count/${plural}.${group}`];
 }
 
-/** Tasks that have ended use nothing. */
+/** Returns the quota usage of an object. Terminated tasks use no quota. */
 export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
   const counted = Object.fromEntries(countNames(kind).map((name) => [name, 1]));
   if (isTaskKind(kind)) {
@@ -54,7 +55,10 @@ export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
   return counted;
 }
 
-/** The namespace besides its own whose quotas an object counts against: a Gateway's, for the Service of its proxies. */
+/**
+ * Returns the additional namespace whose quotas an object counts against. The Service of a Gateway's proxies
+ * counts against the Gateway's namespace.
+ */
 export function chargedNamespaceOf(kind: Kind, object: AnyObject): string | undefined {
   return is(kind, names.Service) ? gatewayNamespaceOf(object) : undefined;
 }
@@ -66,7 +70,7 @@ const proxyTask = {
   },
 } as unknown as AnyObject;
 
-/** What an object of any namespace uses of this quota. */
+/** Returns how much of the given quota an object uses. The object may be in any namespace. */
 export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): ResourceAmounts {
   const { namespace } = quota.metadata;
   const isCharged = chargedNamespaceOf(kind, object) === namespace;
@@ -92,7 +96,7 @@ function podUsage(spec: Parts): ResourceAmounts {
 const renamed = (amounts: ResourceAmounts, prefix: string): ResourceAmounts =>
   Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [prefix + name, amount]));
 
-/** For summing limits in the way of requests. */
+/** Copies limits into requests, so that the code that sums requests can sum limits. */
 export function withLimitsAsRequests({ containers, initContainers = [] }: Parts): Parts {
   const swapped = (list: Parts['containers']) =>
     list.map((container) => ({ ...container, resources: { requests: container.resources?.limits ?? {} } }));
@@ -117,7 +121,7 @@ function serviceUsage({ spec }: Service): ResourceAmounts {
   };
 }
 
-/** Whether a quota counts such an object: scopes are about pods alone. */
+/** Reports whether an object matches the quota's scopes. A scoped quota only counts pods. */
 export function isInScope({ spec }: ResourceQuota, kind: Kind, object: AnyObject): boolean {
   const scopes: QuotaScope[] = [
     ...(spec?.scopes ?? []).map((scopeName) => ({ scopeName, operator: 'Exists' as const })),
@@ -152,7 +156,10 @@ function matchesScope({ scopeName, operator, values = [] }: QuotaScope, { spec }
 
 const explicit = ['cpu', 'memory', 'requests.cpu', 'requests.memory', 'limits.cpu', 'limits.memory'];
 
-/** `must specify limits.cpu for: main; memory for: main`: what a quota is about, every container has to say. */
+/**
+ * Returns an error such as `must specify limits.cpu for: main` if a container omits a CPU or memory value
+ * that the quota limits.
+ */
 export function missingAmounts(
   { spec: quota }: ResourceQuota,
   { containers, initContainers = [] }: Parts,

@@ -1,6 +1,6 @@
 /**
- * ResourceQuota (core/v1): how much of what there may be in a namespace. Kept by every write that adds to it
- * (api/server/writes/quota-guard.ts); the API servers say in the status what is used.
+ * ResourceQuota (core/v1): limits the total resource usage of a namespace. Every write that increases usage
+ * is checked against it (api/server/writes/quota-guard.ts), and the API servers report usage in its status.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import type { ResourceList } from '../../meta/quantity.ts';
@@ -20,7 +20,7 @@ export interface ResourceQuota extends KubeObject {
   status: { hard?: ResourceList; used?: ResourceList };
 }
 
-const description = 'How much of what there may be in a namespace.';
+const description = 'A ResourceQuota limits the total resource usage of a namespace.';
 const scopeNames = [
   'BestEffort',
   'CrossNamespacePodAffinity',
@@ -38,8 +38,12 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    usedColumn('Request', 'What is used of all but limits.', (name) => !name.startsWith('limits.')),
-    usedColumn('Limit', 'What is used of limits.', (name) => name.startsWith('limits.')),
+    usedColumn(
+      'Request',
+      'Usage and quota for all resources other than limits.*.',
+      (name) => !name.startsWith('limits.'),
+    ),
+    usedColumn('Limit', 'Usage and quota for the limits.* resources.', (name) => name.startsWith('limits.')),
     ageColumn,
   ],
   strategy: {
@@ -50,7 +54,7 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
   },
 });
 
-/** `cpu: 1/2, pods: 3/10` */
+/** Builds a column that shows usage against the quota, such as `cpu: 1/2, pods: 3/10`. */
 function usedColumn(name: string, about: string, isShown: (name: string) => boolean): Column<ResourceQuota> {
   const cell = ({ status: { hard = {}, used = {} } }: ResourceQuota): string =>
     Object.keys(hard)

@@ -1,6 +1,6 @@
 /**
- * EndpointSlice (discovery.k8s.io/v1): some of the endpoints of a service, all with the same ports. Kept by
- * the endpoints controller from ready tasks, or by anybody for a service without a selector.
+ * EndpointSlice (discovery.k8s.io/v1): a subset of a Service's endpoints that share the same ports. The
+ * endpoints controller maintains them from tasks; users manage them for Services without a selector.
  */
 import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
@@ -29,29 +29,29 @@ const endpointShape = closedObject(
     addresses: Type.Array(Type.String(), {
       minItems: 1,
       maxItems: 100,
-      description: 'Where it is reached; the first counts.',
+      description: 'The addresses of the endpoint. Only the first is used.',
     }),
     conditions: withDefault(
       closedObject({
-        ready: optional(choice('It takes connections and will go on to.')),
-        serving: optional(choice('It takes connections, though it may be about to end.')),
-        terminating: optional(flag('It is about to end.')),
+        ready: optional(choice('Whether the endpoint accepts connections and is not terminating.')),
+        serving: optional(choice('Whether the endpoint accepts connections, even if it is terminating.')),
+        terminating: optional(flag('Whether the endpoint is terminating.')),
       }),
       {},
     ),
-    hostname: optional(text('Its name within a headless service.')),
-    nodeName: optional(text('The node it is on.')),
+    hostname: optional(text('The DNS host name of the endpoint within a headless Service.')),
+    nodeName: optional(text('The node that hosts the endpoint.')),
     zone: optional(Type.String()),
     targetRef: optional(objectReferenceShape),
-    hints: optional(kept('Who is to use it.')),
-    deprecatedTopology: optional(kept('Where it is, in old clients.')),
+    hints: optional(kept('Hints about which clients should use the endpoint.')),
+    deprecatedTopology: optional(kept('Deprecated topology information, set by older clients.')),
   },
-  { description: 'One endpoint.' },
+  { description: 'A backend of the Service.' },
 );
 
 const endpointPortShape = closedObject(
   {
-    name: withDefault(text('Name of the port of the service; empty when it has none.'), ''),
+    name: withDefault(text('The name of the Service port, or empty if the port is unnamed.'), ''),
     protocol: protocolField,
     port: optional(count('Port of the endpoints.', { maximum: 65535 })),
     appProtocol: optional(Type.String()),
@@ -62,11 +62,14 @@ const endpointPortShape = closedObject(
 const endpointSliceShape = objectShape(
   names.EndpointSlice,
   {
-    addressType: oneOf(['IPv4', 'IPv6', 'FQDN'], 'What the addresses are. Cannot be changed.'),
-    endpoints: withDefault(list(endpointShape, 'The endpoints.'), []),
-    ports: withDefault(list(endpointPortShape, 'Their ports.', { maxItems: 100 }), []),
+    addressType: oneOf(['IPv4', 'IPv6', 'FQDN'], 'The type of the addresses in the slice. Immutable.'),
+    endpoints: withDefault(list(endpointShape, 'The endpoints in the slice.'), []),
+    ports: withDefault(
+      list(endpointPortShape, 'The ports exposed by every endpoint in the slice.', { maxItems: 100 }),
+      [],
+    ),
   },
-  'Some of the endpoints of a service.',
+  'An EndpointSlice lists a subset of the endpoints of a Service.',
 );
 
 export type EndpointSlice = Static<typeof endpointSliceShape>;
@@ -75,7 +78,7 @@ export type EndpointPort = Static<typeof endpointPortShape>;
 
 export const endpointSliceKind = defineKind<EndpointSlice>({
   ...names.EndpointSlice,
-  description: 'Some of the endpoints of a service.',
+  description: 'An EndpointSlice lists a subset of the endpoints of a Service.',
   schema: endpointSliceShape,
   statusSubresource: false,
   columns: [
@@ -83,19 +86,19 @@ export const endpointSliceKind = defineKind<EndpointSlice>({
     {
       name: 'AddressType',
       type: 'string',
-      description: 'What the addresses are.',
+      description: 'The type of the addresses in the slice.',
       cell: ({ addressType = '' }) => addressType,
     },
     {
       name: 'Ports',
       type: 'string',
-      description: 'Ports of all its endpoints.',
+      description: 'The ports exposed by every endpoint in the slice.',
       cell: ({ ports = [] }) => ports.map(({ port }) => port ?? '*').join(',') || '<unset>',
     },
     {
       name: 'Endpoints',
       type: 'string',
-      description: 'The addresses.',
+      description: 'The addresses of the endpoints.',
       cell: ({ endpoints = [] }) => shownAddresses(endpoints),
     },
     ageColumn,

@@ -1,7 +1,7 @@
 /**
- * Endpoints (core/v1): where a service leads, in the form that came before EndpointSlices. Those of a service with a selector
- * are computed when somebody asks for them (api/server/computed/service-endpoints.ts); people write those of others, and
- * the endpoints controller makes slices of them.
+ * Endpoints (core/v1): the backends of a Service, in the format that predates EndpointSlices. For a Service
+ * with a selector they are computed on request (api/server/computed/service-endpoints.ts). For other Services
+ * users write them, and the endpoints controller mirrors them to EndpointSlices.
  */
 
 import { isIpAddress } from '../../../lib/ip-address.ts';
@@ -19,9 +19,9 @@ export interface EndpointAddress {
 }
 
 export interface EndpointSubset {
-  /** Those that take connections. */
+  /** The addresses that are ready to accept connections. */
   addresses?: EndpointAddress[];
-  /** Those that do not yet, or no more. */
+  /** The addresses that are not ready. */
   notReadyAddresses?: EndpointAddress[];
   ports?: { name?: string; port: number; protocol: 'TCP' | 'UDP' | 'SCTP'; appProtocol?: string }[];
 }
@@ -32,15 +32,15 @@ export interface Endpoints extends KubeObject {
 
 export const endpointsKind = defineKind<Endpoints>({
   ...names.Endpoints,
-  description: 'Where a service leads.',
-  schema: kindShape(names.Endpoints, 'Where a service leads.'),
+  description: 'Endpoints lists the backend addresses and ports of a Service.',
+  schema: kindShape(names.Endpoints, 'Endpoints lists the backend addresses and ports of a Service.'),
   statusSubresource: false,
   columns: [
     nameColumn,
     {
       name: 'Endpoints',
       type: 'string',
-      description: 'Addresses and ports that take connections.',
+      description: 'The addresses and ports that are ready to accept connections.',
       cell: ({ subsets = [] }) => shownEndpoints(subsets),
     },
     ageColumn,

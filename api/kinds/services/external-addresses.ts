@@ -1,10 +1,11 @@
 /**
- * Addresses outside of the cluster at which a service is reached (`spec.externalIPs`): others lead them to nodes, which pass on what
- * arrives for the ports of the service. A node or a task that connects to such an address gets there too, so not everybody who may write
- * services may take one.
+ * The external IPs of a Service (`spec.externalIPs`). The outside network routes them to nodes, which forward
+ * traffic on the Service's ports. Traffic from nodes and tasks to such an IP is captured too, so using one
+ * requires more than permission to write Services.
  *
- * Invariant: they have an effect only with the condition below, which the API server writes when their writer may use all of them
- * (api/server/admission/external-addresses.ts). Earlier builds kept them for everybody, as they led nowhere.
+ * Invariant: external IPs take effect only with the condition below, which the API server sets if the writer
+ * may use all of them (api/server/admission/external-addresses.ts). Earlier versions stored them for any
+ * user, because they had no effect.
  */
 
 import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
@@ -15,7 +16,7 @@ import type { Service } from './service-schema.ts';
 
 export const externalAddressesCondition = 'gantry.dev/ExternalAddressesAdmitted';
 
-/** Those that lead to the service. */
+/** Returns the external IPs that are in effect for the Service. */
 export function externalAddresses({ spec, status }: Partial<Pick<Service, 'spec' | 'status'>>): string[] {
   const isAdmitted = isConditionTrue(status?.conditions, externalAddressesCondition);
   return isAdmitted && spec?.type !== 'ExternalName'
@@ -23,7 +24,10 @@ export function externalAddresses({ spec, status }: Partial<Pick<Service, 'spec'
     : [];
 }
 
-/** Services can share an address, and no port of it. */
+/**
+ * Returns the address and port pairs that the Service holds exclusively. Services may share an external IP,
+ * but not a port on it.
+ */
 export function externalClaims(service: Service): Claim[] {
   const { ports = [] } = service.spec;
   const written = (service.spec.externalIPs ?? []).map(canonicalAddress);
@@ -35,7 +39,7 @@ export function externalClaims(service: Service): Claim[] {
   );
 }
 
-/** What a machine never leads anywhere else: itself, and its link. */
+/** Unspecified, loopback and link-local ranges, which are never routed to other machines. */
 const unled = [
   '0.0.0.0/32',
   '127.0.0.0/8',
@@ -46,7 +50,10 @@ const unled = [
   'ff02::/16',
 ].map(parseRange);
 
-/** What was there before somebody looked at it stays as it is. */
+/**
+ * Validates `spec.externalIPs`. Addresses already on the old object are skipped, since they may predate this
+ * check.
+ */
 export function validateExternalAddresses({ externalIPs = [] }: Service['spec'], old?: Service): Cause[] {
   return externalIPs.flatMap((address, index): Cause[] => {
     if (old?.spec.externalIPs?.includes(address)) return [];
@@ -55,6 +62,6 @@ export function validateExternalAddresses({ externalIPs = [] }: Service['spec'],
     ];
     if (familyOf(address) === undefined) return invalid('must be a valid IP address');
     const isUnled = unled.some((range) => isInRange(range, address));
-    return isUnled ? invalid('must be an address that can be led to other machines') : [];
+    return isUnled ? invalid('must not be an unspecified, loopback or link-local address') : [];
   });
 }

@@ -1,29 +1,32 @@
 /**
- * What the proxies of a Gateway use. They run in kube-system, and count against the quotas of the Gateway's namespace through
- * their Service, which is created first and deleted with them. Pure.
+ * The resource usage of a Gateway's proxies. They run in kube-system but count against the quotas of the
+ * Gateway's namespace, through their Service, which is created first and deleted with them. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
 
-/** Label of the job and the Service of a Gateway: which one. Namespaces and names may be longer than labels. */
+/**
+ * The label that identifies the Gateway on its proxy job and Service. The full name is in an annotation,
+ * since it may be too long for a label.
+ */
 export const gatewayLabel = 'gantry.dev/gateway';
-/** Annotation of both: `namespace/name` of the Gateway. */
+/** The annotation on the proxy job and Service that holds the Gateway's `namespace/name`. */
 export const gatewayAnnotation = 'gantry.dev/gateway';
 
-/** By container; the same for the proxies of Ingresses. */
+/** The resource requests of each proxy container. Ingress proxies use the same values. */
 export const proxyRequests = {
   proxy: { cpu: '100m', memory: '64Mi' },
   routes: { cpu: '20m', memory: '96Mi' },
 } as const;
 
 export const gatewayProxies = {
-  // One goes on when the node of the other is lost.
+  // Two replicas, so that one keeps serving if the other's node fails.
   replicas: 2,
   priorityClassName: 'system-cluster-critical',
 } as const;
 
-/** Of the Service of a Gateway in another namespace than kube-system: that namespace. */
+/** Returns the Gateway's namespace if the object is the proxy Service of a Gateway outside kube-system. */
 export function gatewayNamespaceOf({ metadata }: KubeObject): string | undefined {
   if (metadata.namespace !== systemNamespace || metadata.labels?.[gatewayLabel] === undefined)
     return undefined;

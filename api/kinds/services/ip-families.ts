@@ -1,6 +1,6 @@
 /**
- * The IP families of a service: of which it has an address, and so its endpoints. The first is for ever; a second one comes and goes with
- * `ipFamilyPolicy`. The rules are Kubernetes'. Pure.
+ * Defaults and validates the IP families of a Service, following the Kubernetes rules. The primary family is
+ * immutable; a secondary one is added or removed through `ipFamilyPolicy`. Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type FamilyName, familyNames, familyOf } from '../../../lib/ip-address.ts';
@@ -13,13 +13,16 @@ type Families = Pick<Spec, 'clusterIPs' | 'ipFamilies' | 'ipFamilyPolicy'>;
 
 const invalid = (field: string, message: string): Cause => ({ field, message, reason: 'FieldValueInvalid' });
 
-/** What a client that does not know of these fields leaves out of an update, or can only mean to give up. */
+/**
+ * Carries over the IP family fields that an update omits, as clients unaware of dual-stack do. Drops the
+ * secondary family on a switch to SingleStack.
+ */
 export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   const { clusterIP, ipFamilyPolicy = before.ipFamilyPolicy } = spec;
   const isSame = clusterIP === undefined || clusterIP === before.clusterIP;
   const clusterIPs = spec.clusterIPs ?? (isSame ? before.clusterIPs : undefined);
   const ipFamilies = spec.ipFamilies ?? before.ipFamilies;
-  // To ask for one family is to give up the second, unless something else is said of them, too.
+  // SingleStack releases the secondary family, unless the update also changes the list.
   const kept = <T>(now: T[] | undefined, then: T[] | undefined): T[] | undefined =>
     ipFamilyPolicy === 'SingleStack' && isDeepStrictEqual(now, then) ? now?.slice(0, 1) : now;
   const families = {
@@ -31,7 +34,7 @@ export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   return { ...spec, ...Object.fromEntries(said) };
 }
 
-/** What is wrong whichever families the cluster has. */
+/** Validates the IP family fields, independently of which families the cluster supports. */
 export function validateFamilies(spec: Spec, before: Spec | undefined): Cause[] {
   const { clusterIPs = [], ipFamilies = [], ipFamilyPolicy } = spec;
   const causes: Cause[] = [];
@@ -76,7 +79,7 @@ function changes({ ipFamilies = [], clusterIPs = [], ipFamilyPolicy }: Spec, bef
     ['clusterIPs', 'cluster IP', clusterIPs, before.clusterIPs ?? []],
   ] as const;
   return pairs.flatMap(([field, what, now, then]) => [
-    // That of the first address is said with clusterIP.
+    // A change to the primary address is reported on clusterIP instead.
     ...now.flatMap((value, index) =>
       then[index] === undefined || value === then[index] || (field === 'clusterIPs' && index === 0)
         ? []
@@ -94,8 +97,8 @@ function changes({ ipFamilies = [], clusterIPs = [], ipFamilyPolicy }: Spec, bef
 }
 
 /**
- * What the service has in a cluster with these families, the first being that of who asks for none; or why it cannot have what it
- * asks for.
+ * Resolves a Service's IP families and policy, or returns errors if the cluster cannot provide them.
+ * `cluster` lists the cluster's families, with the default first.
  */
 export function settleFamilies(
   spec: Spec,
@@ -105,7 +108,7 @@ export function settleFamilies(
   const { clusterIP, clusterIPs = [], selector = {} } = spec;
   const isFree = clusterIP === 'None' && Object.keys(selector).length === 0;
   const ipFamilyPolicy = spec.ipFamilyPolicy ?? (isFree ? 'RequireDualStack' : 'SingleStack');
-  // A cluster that has other families than it had changes no service.
+  // An unchanged Service keeps its families even if the cluster's families have changed.
   if (spec.ipFamilies?.length && before && isDeepStrictEqual(factsOf(spec), factsOf(before)))
     return { ipFamilies: spec.ipFamilies, ipFamilyPolicy };
   const given = clusterIPs.flatMap((address) => nameOf(address) ?? []);
@@ -113,7 +116,8 @@ export function settleFamilies(
   const families = asked.length > 0 ? asked : cluster.slice(0, 1);
   const isDual = ipFamilyPolicy !== 'SingleStack';
   const others = (['IPv4', 'IPv6'] as const).filter((family) => !families.includes(family));
-  // Whoever writes its endpoints may write both, whatever the cluster has.
+  // A headless Service without a selector has user-managed endpoints, so it may use both families on any
+  // cluster.
   if (isFree) return { ipFamilies: isDual ? [...families, ...others] : families, ipFamilyPolicy };
   const causes = families.flatMap((family, index) =>
     cluster.includes(family)
@@ -138,12 +142,14 @@ function factsOf({ clusterIPs, ipFamilies, ipFamilyPolicy }: Spec): Families {
   return { clusterIPs, ipFamilies, ipFamilyPolicy };
 }
 
-/** For who wants each endpoint once: of a service with both families, those of its first. */
+/**
+ * Returns only the primary family's slices of a dual-stack Service, for callers that need each endpoint once.
+ */
 export function slicesOfFirstFamily<Slice extends Pick<EndpointSlice, 'addressType'>>(
   { ipFamilies = [], selector = {} }: Partial<Spec>,
   slices: readonly Slice[],
 ): readonly Slice[] {
-  // Whoever writes endpoints by hand may have written each once.
+  // Manually managed endpoints may exist in only one family, so keep all slices.
   if (ipFamilies.length < 2 || Object.keys(selector).length === 0) return slices;
   return slices.filter(({ addressType }) => addressType === ipFamilies[0]);
 }

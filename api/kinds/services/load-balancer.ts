@@ -1,8 +1,9 @@
 /**
- * What a Service of type LoadBalancer says of the address that the cluster itself has given it. Which one, and which node
- * answers for it, the controllers decide (controllers/load-balancer); the agents act on it (nodeagent/network/answering).
+ * The status of a LoadBalancer Service whose address comes from the cluster's own pool.
+ * controllers/load-balancer chooses the address and the node that announces it, and that node's agent
+ * announces it on the local network.
  *
- * Invariant: a status without the condition below was written by somebody else's balancer, and is theirs.
+ * Invariant: a status without the AddressAllotted condition belongs to another load balancer implementation.
  */
 
 import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
@@ -12,38 +13,49 @@ import type { Claim } from '../define-kind.ts';
 import { systemNamespace } from '../names.ts';
 import type { Service } from './service-schema.ts';
 
-/** A ConfigMap whose `addresses` are the pool, for all controllers of the cluster alike. */
+/** The ConfigMap whose `addresses` key defines the cluster's pool of load balancer addresses. */
 export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balancer' } as const;
 
 /** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
 export const allottedCondition = 'gantry.dev/AddressAllotted';
 
-/** Condition of a service while it lacks an address that it asks for; its message says why. */
+/** The condition of a Service that is still waiting for an address. Its message explains why. */
 export const pendingCondition = 'gantry.dev/AddressPending';
 
-/** Annotation of such a service: the node that answers for its addresses on their link. */
+/** The Service annotation that names the node announcing the Service's addresses on the local network. */
 export const answeringNodeAnnotation = 'gantry.dev/answering-node';
 
-/** `spec.loadBalancerClass` of services that are to have an address from the pool; so have those without a class. */
+/**
+ * The `spec.loadBalancerClass` of the built-in load balancer, which also handles Services without a class.
+ */
 export const ownBalancerClass = 'gantry.dev/load-balancer';
 
-/** Annotations of a node's Lease: networks on its links, `10.0.0.0/24,192.168.1.0/24`; and that it answers for addresses now. */
+/**
+ * Annotations on a node's Lease: its directly connected networks (`10.0.0.0/24,192.168.1.0/24`), and whether
+ * it is currently announcing addresses.
+ */
 export const linksAnnotation = 'gantry.dev/links';
 export const answersAnnotation = 'gantry.dev/answers';
 
-/** A node that answers for addresses says so often that another can take over after this time without a word. */
+/** Another node may take over announcing an address after its node has not reported for this many seconds. */
 export const answersForSeconds = 5;
 
 type Balanced = Pick<Service, 'status'>;
 
-/** One, or one of each IP family; none when it has those of another balancer. */
+/**
+ * Returns the addresses allocated from the cluster's pool, at most one per IP family. Empty if another load
+ * balancer assigned them.
+ */
 export function allottedAddresses({ status }: Balanced): string[] {
   const isOwn = status.conditions?.some(({ type }) => type === allottedCondition);
   const ingress = isOwn ? (status.loadBalancer?.ingress ?? []) : [];
   return ingress.slice(0, 2).flatMap(({ ip }) => (ip ? [canonicalAddress(ip)] : []));
 }
 
-/** Addresses at which nodes take connections for it, whoever balances; not where a proxy of theirs does (`ipMode: Proxy`). */
+/**
+ * Returns the load balancer IPs on which nodes accept traffic, whichever implementation assigned them.
+ * Excludes those with `ipMode: Proxy`.
+ */
 export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'status'>): string[] {
   if (spec.type !== 'LoadBalancer') return [];
   const ingress = status.loadBalancer?.ingress ?? [];
@@ -52,7 +64,10 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
   );
 }
 
-/** Other balancers may well give one address to several services. */
+/**
+ * Returns exclusive claims for addresses from the cluster's pool only, since other load balancers may share
+ * an address between Services.
+ */
 export function allottedClaims(service: Partial<Balanced>): Claim[] {
   const addresses = service.status ? allottedAddresses({ status: service.status }) : [];
   return addresses.map((address, index) => ({
@@ -61,7 +76,10 @@ export function allottedClaims(service: Partial<Balanced>): Claim[] {
   }));
 }
 
-/** What was there before somebody looked at it stays as it is. */
+/**
+ * Validates the load balancer fields. Source ranges already on the old object are skipped, since they may
+ * predate this check.
+ */
 export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service): Cause[] {
   const { type, loadBalancerClass, loadBalancerSourceRanges: ranges = [] } = spec;
   const known = old?.spec.loadBalancerSourceRanges ?? [];
@@ -78,7 +96,10 @@ export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service)
   return causes;
 }
 
-/** The service with these addresses; `node`: who answers for them, if anybody does. */
+/**
+ * Returns the Service with these load balancer addresses in its status. `node` is the node that announces
+ * them, if any.
+ */
 export function balanced(
   service: Service,
   { addresses, node }: { addresses: readonly string[]; node: string | undefined },
@@ -89,7 +110,7 @@ export function balanced(
     type: allottedCondition,
     status: 'True',
     reason: 'FromPool',
-    message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} of the cluster's own pool`,
+    message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} allocated from the cluster's address pool`,
   } as const;
   return {
     ...service,
@@ -102,7 +123,7 @@ export function balanced(
   };
 }
 
-/** The service without the address that the cluster has given it. */
+/** Returns the Service without the addresses allocated from the cluster's pool. */
 export function released(service: Service): Service {
   const { conditions = [], ...status } = service.status;
   const others = conditions.filter(({ type }) => type !== allottedCondition);
@@ -113,7 +134,10 @@ export function released(service: Service): Service {
   };
 }
 
-/** The service with why it lacks an address; without `message`, with nothing about that. */
+/**
+ * Returns the Service with the AddressPending condition set to `message`, or removed if `message` is
+ * undefined.
+ */
 export function explained(service: Service, message: string | undefined, nowMs: number): Service {
   const { conditions = [], ...status } = service.status;
   const next =

@@ -1,35 +1,38 @@
 /**
- * Ports of services on every node (types NodePort and LoadBalancer): which ports they may be, and what a service
- * may say about them. Which one a service gets, the API server decides (api/server/admission/node-ports.ts).
+ * The node port range, and the validation of node ports for NodePort and LoadBalancer Services. The API
+ * server allocates the ports (api/server/admission/node-ports.ts).
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { Claim } from '../define-kind.ts';
 import type { Service, ServicePort } from './service-schema.ts';
 
-/** Apart from the ports that are allotted to tasks. */
+/** The node port range, which does not overlap the ports allocated to tasks. */
 export const firstNodePort = 30_000;
 export const lastNodePort = 32_767;
 
 type Spec = Service['spec'];
 
-/** Whether it is reached from outside the cluster, on addresses of nodes. */
+/** Reports whether the Service is exposed outside the cluster, on node addresses. */
 export function isExternal({ type }: Pick<Spec, 'type'>): boolean {
   return type === 'NodePort' || type === 'LoadBalancer';
 }
 
-/** Whether each of its ports has one on every node. */
+/** Reports whether every port of the Service gets a node port. */
 export function hasNodePorts(spec: Pick<Spec, 'type' | 'allocateLoadBalancerNodePorts'>): boolean {
   return (
     spec.type === 'NodePort' || (spec.type === 'LoadBalancer' && spec.allocateLoadBalancerNodePorts !== false)
   );
 }
 
-/** Whether nodes tell at a port of their own if they have endpoints: balancers elsewhere ask there. */
+/**
+ * Reports whether the Service needs a health check node port, where external load balancers check whether a
+ * node has local endpoints.
+ */
 export function hasHealthPort({ type, externalTrafficPolicy }: Partial<Spec>): boolean {
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local';
 }
 
-/** TCP and UDP of one service may share a number. */
+/** Returns the node ports that the Service holds exclusively. Its TCP and UDP ports may share a number. */
 export function nodePortClaims({ ports = [], healthCheckNodePort }: Spec): Claim[] {
   const claims = ports.flatMap(({ nodePort }, index): [string, Claim][] => {
     const key = `node-ports/${nodePort}`;
@@ -40,7 +43,10 @@ export function nodePortClaims({ ports = [], healthCheckNodePort }: Spec): Claim
   return [...new Map(claims.reverse()).values()].reverse();
 }
 
-/** What a service keeps of a type it no longer has is no mistake: the API server takes it out. */
+/**
+ * Validates node ports. Values left over from the Service's previous type are not errors, because the API
+ * server clears them.
+ */
 export function validateNodePorts(spec: Spec, old: Spec | undefined): Cause[] {
   const { ports = [], externalTrafficPolicy } = spec;
   const seen = new Set<string>();

@@ -1,5 +1,5 @@
 /**
- * How clients hear of the cluster's API servers: a request names those the client knows, and the answer those there are, if
- * these are others. URLs with a space between them.
+ * The HTTP header through which clients discover API servers. A request lists the servers that the client
+ * knows, and the response lists the current ones if they differ. The value is a space-separated list of URLs.
  */
 export const serversHeader = 'gantry-servers';
