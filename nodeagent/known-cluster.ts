@@ -1,9 +1,9 @@
 /**
- * Which cluster this node's tasks are of, remembered over restarts: the uid of its namespace `kube-system`. An API
- * server that was started on another store, an empty one for instance, knows none of the tasks; they would all be taken
- * for deleted.
+ * Remembers across restarts which cluster this node's tasks belong to, identified by the uid of the
+ * `kube-system` namespace. Without this check, an API server started on a different or empty store would make
+ * every task appear deleted.
  *
- * Invariant: while tasks run here, the node changes to no other cluster.
+ * Invariant: the node never switches to another cluster while it has running tasks.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +21,10 @@ export class KnownCluster {
     this.#file = join(rootDirectory, 'cluster');
   }
 
-  /** Throws ApiError Conflict when the API server is another cluster's, and what the client throws. */
+  /**
+   * Checks the cluster's identity. Throws ApiError Conflict if the node has tasks and the API server belongs
+   * to a different cluster. Also throws the client's errors.
+   */
   async confirm(hasTasks: boolean): Promise<void> {
     const uid = await this.#uid();
     const known = await readFile(this.#file, 'utf8').catch(() => '');
@@ -29,12 +32,12 @@ export class KnownCluster {
     if (known !== '' && hasTasks)
       throw new ApiError(
         'Conflict',
-        `the API server knows nothing of this node's tasks: was it started on another store? They run on, and nothing is started; for the new cluster to have the node, remove ${this.#file}`,
+        `the API server belongs to a different cluster than this node's tasks (was it started on another store?). Existing tasks keep running, but no new tasks will start. To join the new cluster, remove ${this.#file}`,
       );
     await writeFile(this.#file, `${uid}\n`);
   }
 
-  /** Undefined: the API server is older than this question. */
+  /** Returns the uid of `kube-system`, or undefined if the API server is too old to let nodes read it. */
   async #uid(): Promise<string | undefined> {
     try {
       return (await this.#client.get(Namespace, { name: systemNamespace })).metadata.uid;

@@ -1,6 +1,6 @@
 /**
- * The node agent process: creates the parts, starts them, and stops them on SIGTERM; tasks keep running. SIGPWR means
- * that the machine shuts down: then tasks are stopped in order first.
+ * The node agent's entry point. Creates and starts the components, and stops them on SIGTERM while tasks keep
+ * running. SIGPWR signals a machine shutdown, which first terminates the tasks gracefully.
  */
 import { fileURLToPath } from 'node:url';
 import { nodeComponent } from '../api/kinds/names.ts';
@@ -50,7 +50,7 @@ import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
 
-/** Of this build: this file is `nodeagent/main.js` in it. */
+/** The Node.js binary and the root directory of this build, in which this file is `nodeagent/main.js`. */
 const programs = { node: process.execPath, directory: fileURLToPath(new URL('..', import.meta.url)) };
 
 async function main(): Promise<void> {
@@ -79,9 +79,10 @@ async function main(): Promise<void> {
     ...onRenewal,
   });
 
-  // After all parts are there: a request may need any of them.
+  // Listen only after all components exist, because a request may need any of them.
   await server.listen(address, port);
-  // Without it the node is given up, and what follows may take minutes.
+  // Start renewing the lease now. The rest of startup may take minutes, and without a lease the node would be
+  // declared lost.
   lease.start();
   let rival = await Promise.race([lease.taken, lease.settled]);
   if (rival === undefined) {
@@ -89,16 +90,16 @@ async function main(): Promise<void> {
     logger.info({ ...place, driver: parts.setup.driver }, 'started');
     rival = await Promise.race([lease.taken, terminated()]);
   }
-  // Whose node it is runs its tasks.
+  // Another agent has taken over this node and now runs its tasks, so stop the local copies.
   if (rival !== undefined) await agent.endTasks();
   await shutdown.whenDone();
   const stopping = [lease, ...loops, registration, agent, images, events, network].map((part) => part.stop());
   await Promise.all([server.close(), ...stopping]);
   for (const each of [client, leaseClient]) each.close();
-  // What it has made there; another agent of the same machine has the same.
+  // Remove this agent's network configuration, unless the other agent is on the same machine and shares it.
   if (rival !== undefined && !rival.startsWith(`${address}:`)) await removeNodeNetwork(flags.runDirectory);
   if (rival !== undefined) throw takenError(node, rival);
-  logger.info({ node }, 'stopped, tasks run on');
+  logger.info({ node }, 'node agent stopped; tasks keep running');
 }
 
 async function startParts({ setup, agent, shutdown, loops, images, registration }: Parts): Promise<void> {
@@ -107,15 +108,19 @@ async function startParts({ setup, agent, shutdown, loops, images, registration 
   for (const loop of loops) loop.start();
   if (setup.imageProblem === undefined) await images.start();
   setup.network.onChange(() => registration.wake());
-  // A node that was deleted has other addresses when it joins again; no task is to come for the old ones.
+  // A node that was deleted gets a new task CIDR when it rejoins. Wait for it, so that no task starts with an
+  // address from the old one.
   await setup.network.whenSettled();
-  // Tasks come to a new node only when its images are there.
+  // Register last, so that tasks are scheduled to a new node only after its images are loaded.
   registration.start();
 }
 
 type Parts = Awaited<ReturnType<typeof createParts>>;
 
-/** The parts refer to each other by functions, which are called only when all of them are there. */
+/**
+ * Creates the agent's components. They refer to each other through callbacks, which run only after all
+ * components exist.
+ */
 async function createParts(base: Omit<AgentContext, 'records'>) {
   const { flags, config, client, logger } = base;
   const { name: node, logDirectory, shutdownGraceSeconds: graceSeconds } = flags;
@@ -198,7 +203,10 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
   return { setup, agent, images, server, shutdown, loops, registration, events };
 }
 
-/** Each is served by itself: one that is down holds up no other. */
+/**
+ * Returns the configured log destinations. Each gets its own copy loop, so that an outage of one does not
+ * block the other.
+ */
 function logDestinations({ flags, logger }: AgentContext, archive: Archive | undefined): LogDestination[] {
   const { logExport: url, logExportHeaders: headersFile, name: node, cell } = flags;
   return [
@@ -294,7 +302,10 @@ async function createRegistration(
   });
 }
 
-/** The deadline counts from before the lease's renewal was sent. */
+/**
+ * Records the time before a lease renewal is sent, and returns a callback that extends the fencing deadline
+ * from that time.
+ */
 function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   const sentAtSeconds = fence.now();
   return () => fence.renew(sentAtSeconds, () => agent.fence(fence.message));

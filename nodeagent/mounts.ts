@@ -1,12 +1,15 @@
-/** What is mounted where the agent runs. */
+/** Reads the mount table of the agent's mount namespace. */
 import { readFile } from 'node:fs/promises';
 
-/** Mount points, the oldest first; none where there is no /proc. */
+/** Returns the mount points, oldest first. Returns none on systems without /proc. */
 export async function mountPoints(): Promise<string[]> {
   return parseMounts(await readFile('/proc/self/mounts', 'utf8').catch(() => ''));
 }
 
-/** `table`: as in /proc/self/mounts, where the kernel writes a space in a path as `\040`. */
+/**
+ * Returns the mount points in a table in /proc/self/mounts format, decoding octal escapes such as `\040` for
+ * a space.
+ */
 export function parseMounts(table: string): string[] {
   const unescaped = (path: string): string =>
     path.replaceAll(/\\([0-7]{3})/g, (_escape, code: string) =>

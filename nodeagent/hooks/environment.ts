@@ -1,4 +1,7 @@
-/** The environment: the image's, then the services of the namespace, then who and where the task is, then the task's own words, which win. */
+/**
+ * Builds the container's environment. Later sources override earlier ones: the image, Service variables, the
+ * task's identity and node, and finally the container's `envFrom` and `env`.
+ */
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -48,7 +51,10 @@ export const environmentHook: StartHook = async (start) => {
   return undefined;
 };
 
-/** Who asks for them, as every Pod does, gets all that Kubernetes gives. */
+/**
+ * Returns the Service variables. With `enableServiceLinks: true`, as on every Pod, they include the Docker
+ * link variables and the `kubernetes` Service.
+ */
 function variablesOfServices({ node, record }: Start): Record<string, string> {
   const { enableServiceLinks } = record.task.spec;
   const servicesOf = (namespace = '') => node.linkedServices?.(namespace) ?? [];
@@ -60,8 +66,8 @@ function variablesOfServices({ node, record }: Start): Record<string, string> {
 }
 
 /**
- * What the container's own words say without asking anybody, as kubelet has it for the commands of probes: not what stands in
- * ConfigMaps and Secrets.
+ * Returns the container's variables that need no API request, which excludes those from ConfigMaps and
+ * Secrets. The kubelet expands probe commands in the same way.
  */
 export function plainVariables(start: Place): ReadonlyMap<string, string> {
   const variables = new Map(Object.entries(ownVariables(start.record, start.container, start.node)));

@@ -1,4 +1,7 @@
-/** A task that may run at most once is claimed before its first start, and known to the guard before every one. */
+/**
+ * Claims an AtMostOnce task before its first start, and registers it with the fencing guard process before
+ * every start.
+ */
 import { isAtMostOnce } from '../fence/fence.ts';
 import { taskCgroup } from './cgroup.ts';
 import type { Postponement, StartHook } from './hook.ts';
@@ -9,13 +12,15 @@ export const fenceHook: StartHook = async ({ node, record, nowMs }) => {
   if (!isAtMostOnce(record.task)) return undefined;
   const { fence, cgroups } = node;
   if (!fence || !cgroups) {
-    const message = 'without control groups nothing here can end a task that may run at most once';
+    const message =
+      'runPolicy AtMostOnce requires cgroups to stop the task reliably, and this node does not use them';
     return { reason: 'AtMostOnceUnsupported', message, isFinal: true };
   }
-  if (fence.hasPassed()) return notNow('the lease of the node is not renewed', nowMs());
+  if (fence.hasPassed()) return notNow('waiting for the node to renew its lease', nowMs());
   if (!record.isClaimed) {
     const isOurs = await fence.claim(record.task).catch(() => false);
-    if (!isOurs) return notNow('the control plane does not confirm the task', nowMs());
+    if (!isOurs)
+      return notNow('waiting for the control plane to confirm that this node may start the task', nowMs());
     record.isClaimed = true;
   }
   await fence.list(record.uid, cgroups.directory(taskCgroup(node, record)));

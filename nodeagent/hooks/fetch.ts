@@ -1,7 +1,7 @@
 /**
- * Programs of Gantry that containers without an image can run: they are mounted with the program that runs them.
- * `gantry-fetch` (nodeagent/fetch) also finds what tasks of the same namespace have fetched before; its users cannot put
- * anything there but by fetching it. After the volumes and the directories of the node.
+ * Makes Gantry's helper programs available to containers without an image, by mounting them together with
+ * Node.js. `gantry-fetch` (nodeagent/fetch) also gets the namespace's download cache, which users can write
+ * to only by fetching. Must run after the volume and shared directory hooks.
  */
 import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
@@ -11,7 +11,7 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // Beside HAProxy, in the job of the way in.
+  // Runs alongside HAProxy in the ingress job.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);
 const place = '/run/gantry-fetch';
@@ -22,7 +22,8 @@ export const fetchHook: StartHook = async (start) => {
   const program = ownPrograms.get(name);
   if (container.image !== undefined || program === undefined) return undefined;
   const { programs } = node;
-  if (!programs) return { reason: 'ContainerCannotRun', message: `this node has no ${name}` };
+  if (!programs)
+    return { reason: 'ContainerCannotRun', message: `the ${name} program is not available on this node` };
   const words = spec.args?.slice(1) ?? [];
   if (isPlainProcess(start)) {
     spec.args = [programs.node, join(programs.directory, program), ...words];

@@ -1,4 +1,7 @@
-/** What a hook is: a step of a container's start, which adds its part to the plan of the container. */
+/**
+ * Types for start hooks. A hook is one step of starting a container, and fills in its part of the container's
+ * spec.
+ */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
@@ -7,7 +10,7 @@ import type { ContainerRoot, ContainerSpec, Refusal } from '../runtime/runtime.t
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
-/** One start of one container, growing from hook to hook. */
+/** The state of one attempt to start a container. Each hook adds to it. */
 export interface Start {
   readonly node: NodeFacts;
   readonly record: TaskRecord;
@@ -16,29 +19,39 @@ export interface Start {
   readonly cid: string;
   readonly volumes: TaskVolumes;
   readonly images: Pick<ImagePuller, 'ensure'>;
-  /** All of this node. */
+  /** Returns the records of all tasks on this node. */
   readonly tasks: () => readonly TaskRecord[];
-  /** What is under way for it has come to an end: try again. */
+  /**
+   * Retries the start. Called when background work that it waits for, such as an image pull, has finished.
+   */
   readonly wake: () => void;
   readonly nowMs: () => number;
   readonly onEvent: (type: 'Normal' | 'Warning', reason: string, message: string) => void;
   root: ContainerRoot;
-  /** Empty without an image. */
+  /** The image's configuration. Empty if the container has no image. */
   imageConfig: ImageConfig;
   imageID?: string;
   spec: Partial<ContainerSpec>;
 }
 
-/** A plain process sees the files of the node itself: nothing can be mounted for it. */
+/**
+ * Returns whether the container runs as an unconfined process. Such a process sees the node's file system, so
+ * nothing can be mounted for it.
+ */
 export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): boolean {
   return node.cgroups === undefined && root.from === 'host';
 }
 
 /** Why a container cannot be started now. */
 export interface Postponement extends Refusal {
-  /** The hook's own time to be asked again, when it has told what there is to tell; else a back-off decides. */
+  /**
+   * When to retry. A hook that sets this emits any events itself. If unset, the runner retries with backoff.
+   */
   retryAtMs?: number;
 }
 
-/** Resolves with why the container cannot be started now; the runner tries again later. */
+/**
+ * A start hook. Returns undefined on success, or the reason why the container cannot start yet, in which case
+ * the runner retries later.
+ */
 export type StartHook = (start: Start) => Promise<Postponement | undefined>;

@@ -1,4 +1,7 @@
-/** The image: its files and its configuration, pulled if need be. No image: the host's own files. */
+/**
+ * Pulls the container's image if needed, and sets the root file system and image configuration. A container
+ * without an image uses the host's files.
+ */
 
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -10,11 +13,11 @@ export const imageHook: StartHook = async (start) => {
   const { container, node, record, images, wake, onEvent } = start;
   const { image, imagePullPolicy } = container;
   if (image === undefined) return undefined;
-  // Before anybody is asked for it.
+  // Fail before contacting a registry.
   if (node.imageProblem !== undefined)
     return {
       reason: 'ContainerCannotRun',
-      message: `this node can run no images (${node.imageProblem}); without \`image\` the command is one of the node`,
+      message: `this node cannot run images (${node.imageProblem}); omit \`image\` to run a command installed on the node`,
     };
   const answer = await images.ensure({
     owner: imageOwner(record.uid, container.name),
@@ -36,7 +39,10 @@ export function imageOwner(uid: string, container: string): string {
   return `${uid}/${container}`;
 }
 
-/** As kubelet does it: a Secret that is missing or broken is told of, and passed over. */
+/**
+ * Returns the credentials from the task's image pull secrets. As in the kubelet, a missing or invalid Secret
+ * causes a warning event and is skipped.
+ */
 async function loginsOf({ record, volumes, onEvent }: Start): Promise<Credential[]> {
   const { imagePullSecrets = [] }: TaskSpec = record.task.spec;
   const found = await Promise.all(
@@ -44,7 +50,8 @@ async function loginsOf({ record, volumes, onEvent }: Start): Promise<Credential
       try {
         const data = await volumes.config('secret', name);
         const key = dockerConfigKeys.find((each) => data.has(each));
-        if (key === undefined) throw new Error(`has none of ${dockerConfigKeys.join(', ')}`);
+        if (key === undefined)
+          throw new Error(`the Secret has none of the keys ${dockerConfigKeys.join(', ')}`);
         return loginsInSecret(data.get(key)?.toString('utf8') ?? '');
       } catch (error) {
         const problem = messageOf(error);

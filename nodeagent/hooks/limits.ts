@@ -1,8 +1,11 @@
-/** Limits of the container, from its resources. */
+/** Sets the container's cgroup limits from its resource requests and limits. */
 import { containerLimits, memoryClaim } from '../task/limits.ts';
 import type { StartHook } from './hook.ts';
 
-/** With less, the kernel ends a container before runtimes can say why. */
+/**
+ * The minimum memory limit. Below it, the kernel kills the container before the runtime can report a useful
+ * error.
+ */
 const leastMemoryBytes = 64 * 1024;
 
 export const limitsHook: StartHook = async ({ container, node, record, spec }) => {
@@ -12,6 +15,6 @@ export const limitsHook: StartHook = async ({ container, node, record, spec }) =
   const written = container.resources.limits?.['memory'];
   return {
     reason: 'ContainerCannotRun',
-    message: `the memory limit of ${written} is ${memoryBytes} bytes, with which nothing starts (M and Mi are megabytes, m is a thousandth)`,
+    message: `the memory limit of ${written} is ${memoryBytes} bytes, which is too small to start a container (use M or Mi for megabytes; m means thousandths)`,
   };
 };

@@ -1,4 +1,4 @@
-/** Where the container's output goes: one file per start, numbered. */
+/** Sets the container's log file. Each start writes to a new, numbered file. */
 import { rm } from 'node:fs/promises';
 import { logPaths } from '../logs/log-files.ts';
 import type { StartHook } from './hook.ts';
@@ -7,7 +7,7 @@ export const logHook: StartHook = async ({ node, record, containerRecord, spec }
   const paths = logPaths(node.logDirectory, record.uid, containerRecord.name);
   spec.logPath = paths.current(containerRecord.starts);
   if (containerRecord.starts < 2) return undefined;
-  // The present and the previous start can be read; older ones make room.
+  // Retain the logs of the current and previous start, and delete older ones.
   for (const old of await paths.olderThan(containerRecord.starts - 1)) await rm(old, { force: true });
   return undefined;
 };

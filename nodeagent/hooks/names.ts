@@ -1,6 +1,6 @@
 /**
- * Names: /etc/hosts, /etc/hostname and /etc/resolv.conf of a container, made anew with each of its starts.
- * Synchronous, as all small files of a start are: waiting in line for a thread costs more than writing them.
+ * Generates the container's /etc/hosts, /etc/hostname and /etc/resolv.conf on every start. The writes are
+ * synchronous, because queueing for the thread pool costs more than writing such small files.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,13 +15,14 @@ import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 export const namesHook: StartHook = async (start) => {
   if (isPlainProcess(start)) return undefined;
   const { node, record, spec, cid } = start;
-  // Of this container alone: a file that another one replaces can be mounted no more.
+  // Use a separate directory per container. A shared file could no longer be mounted once another container's
+  // start had replaced it.
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];
   for (const [name, text] of Object.entries(filesOf({ node, record }))) {
     const destination = `/etc/${name}`;
-    // What the task itself mounts there is its own affair.
+    // A volume that the task mounts at this path takes precedence.
     if (mounts.some((mount) => mount.destination === destination)) continue;
     const source = join(directory, name);
     writeFileSync(source, text, { mode: 0o644 });
@@ -40,7 +41,7 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
   const hostname = taskHostName(record.task);
   const { zone = kubernetesZone } = resolution ?? {};
   const nameIn = (each: string): string => `${hostname}.${spec.subdomain}.${namespace}.svc.${each}`;
-  // Programs that were made for Kubernetes know no zone but its.
+  // Also include the cluster.local name, which programs written for Kubernetes expect.
   const names =
     spec.subdomain === undefined
       ? [hostname]
@@ -58,7 +59,10 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
   };
 }
 
-/** A resolver on the node's loopback is out of reach of other networks: then those that systemd-resolved asks itself. */
+/**
+ * Returns the node's resolv.conf. A task with its own network namespace cannot reach a loopback resolver, so
+ * it gets systemd-resolved's upstream servers instead.
+ */
 function nodeResolvConf(hostNetwork: boolean): ResolvConf {
   const conf = parseResolvConf(textOf('/etc/resolv.conf') ?? '');
   const isInReach = hostNetwork || conf.nameservers.some((address) => !address.startsWith('127.'));
@@ -66,7 +70,7 @@ function nodeResolvConf(hostNetwork: boolean): ResolvConf {
   return upstream === undefined ? conf : parseResolvConf(upstream);
 }
 
-/** Undefined when the node has no such file. */
+/** Reads a file on the node. Returns undefined if it cannot be read. */
 function textOf(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');

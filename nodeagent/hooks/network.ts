@@ -1,4 +1,7 @@
-/** The network: the node's, or one of the task's own, made with its first container and shared by all of them. */
+/**
+ * Sets up the task's network namespace, unless it uses the host network. The namespace is created for the
+ * first container and shared by all of them.
+ */
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { userRangeOf } from '../task/user-range.ts';
@@ -16,7 +19,7 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
   if (!node.networks)
     return {
       reason: 'NetworkNotReady',
-      message: `node ${node.name} gives tasks no network of their own (agent flag --task-cidr; not with --cri-endpoint)`,
+      message: `node ${node.name} does not support hostNetwork: false; start its agent with --task-cidr and without --cri-endpoint`,
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;
@@ -27,7 +30,8 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     const { namespace, ...addresses } = await node.networks.ensure(record.uid, wish);
     spec.networkNamespace = namespace;
     await node.policies?.protect(record, addresses);
-    // Not before: who has the address is taken to have rules, its other containers and the next try as well.
+    // Record the addresses only now. Other containers and retries assume that a task with an address already
+    // has its network policy rules.
     Object.assign(record, addresses);
     return undefined;
   } catch (error) {

@@ -1,7 +1,7 @@
 /**
- * Ports: tasks share the address of their node, so a port can be held by a process Gantry knows nothing
- * of. A test bind finds out before the task does. Of an allotted port that is final: the task's replacement
- * is given another.
+ * Checks with a test bind that the task's host ports are free, because a process outside Gantry may hold one.
+ * A conflict on an automatically allocated port fails the task, so that its replacement gets a different
+ * port.
  */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
@@ -11,7 +11,8 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // portmap takes a port in another way than a listener does, and has it from the first container on.
+  // Skip tasks with their own network. The portmap plugin forwards their ports without binding them, starting
+  // with the first container.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);
@@ -19,8 +20,8 @@ export const portsHook: StartHook = async ({ container, node, record }) => {
     const number = hostPortOf(port);
     const message =
       error === 'EADDRNOTAVAIL'
-        ? `node ${node.name} has no address ${port.hostIP}`
-        : `port ${number}/${port.protocol} is taken on node ${node.name} by another process`;
+        ? `hostIP ${port.hostIP} is not an address of node ${node.name}`
+        : `port ${number}/${port.protocol} is already in use by another process on node ${node.name}`;
     return { reason: 'PortInUse', message, isFinal: isAllottedPort(number) };
   }
   return undefined;
@@ -28,7 +29,7 @@ export const portsHook: StartHook = async ({ container, node, record }) => {
 
 const hostPortOf = (port: ContainerPort): number => listeningPort(port, {});
 
-/** Why nobody could listen there now, as a system's error code; undefined when somebody could. */
+/** Tries to bind the port. Returns the system error code on failure, or undefined if the port is free. */
 async function bindError(port: ContainerPort): Promise<string | undefined> {
   const on = { port: hostPortOf(port), ...(port.hostIP ? { host: port.hostIP } : {}) };
   try {

@@ -1,4 +1,6 @@
-/** As whom a container runs, with which rights, terminal and input: the task's words over the image's. */
+/**
+ * Sets the container's user, security settings, terminal and stdin. The task's settings override the image's.
+ */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { groupsOf, userOf } from '../images/image-config.ts';
 import { containerSecurity } from '../task/container-security.ts';
@@ -13,7 +15,7 @@ export const processHook: StartHook = async (start) => {
     return {
       reason: 'ContainerCannotRun',
       message:
-        'this node runs plain processes (driver unconfined): it can keep no terminal or input for them',
+        'tty and stdin are not supported on this node, which runs tasks as plain processes (driver unconfined)',
     };
   const security = { ...record.task.spec.securityContext, ...container.securityContext };
   const rootfs = root.from === 'image' ? root.rootfs : undefined;
@@ -27,7 +29,7 @@ export const processHook: StartHook = async (start) => {
   else if (target)
     return {
       reason: 'ContainerCreating',
-      message: `waits for container ${target.name}, which does not run`,
+      message: `waiting for target container ${target.name}, which is not running`,
       retryAtMs: start.nowMs() + lookAgainMs,
     };
   if (security.runAsNonRoot && user.uid === 0)
@@ -45,7 +47,7 @@ export const processHook: StartHook = async (start) => {
   return undefined;
 };
 
-/** The container whose processes it sees: the one an ephemeral container is for. */
+/** Returns the target of an ephemeral container: the container whose process namespace it joins. */
 function targetOf({ record, container }: Start): ContainerRecord | undefined {
   const { targetContainerName: name } = container as Container & { targetContainerName?: string };
   return name === undefined ? undefined : record.containers.find((each) => each.name === name);

@@ -1,12 +1,17 @@
-/** Variables that tell where the services of a namespace are, as Kubernetes gives them. Pure. */
+/** Builds the environment variables for a namespace's Services, as Kubernetes does. Pure functions. */
 import type { Service } from '../../api/kinds/resources.ts';
 
 interface Form {
-  /** Also as Docker's links: `WEB_PORT=tcp://10.96.0.7:80` and what follows from it. */
+  /**
+   * Whether to add Docker link variables, such as `WEB_PORT=tcp://10.96.0.7:80` and `WEB_PORT_80_TCP_ADDR`.
+   */
   withLinks: boolean;
 }
 
-/** `WEB_SERVICE_HOST`, `WEB_SERVICE_PORT`, `WEB_SERVICE_PORT_<NAME>`. */
+/**
+ * Returns variables such as `WEB_SERVICE_HOST`, `WEB_SERVICE_PORT` and `WEB_SERVICE_PORT_<NAME>` for each
+ * Service with a cluster IP.
+ */
 export function serviceVariables(services: readonly Service[], { withLinks }: Form): Record<string, string> {
   const variables: Record<string, string> = {};
   for (const { metadata, spec } of services) {

@@ -1,19 +1,25 @@
-/** Directories of the node that containers without an image see where they are, as they see its /usr (`gantry up --mount`). */
+/**
+ * Mounts the node directories given with `gantry up --mount` into containers without an image, at the same
+ * paths.
+ */
 import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Plain processes see the files of the node anyway.
+  // Unconfined processes already see the node's file system.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {
     if (mounts.some(({ destination }) => destination === path)) continue;
     const isThere = await stat(path).catch(() => undefined);
     if (!isThere)
-      return { reason: 'FailedMount', message: `${path}, which 'gantry up --mount' names, is not there` };
+      return {
+        reason: 'FailedMount',
+        message: `${path}, given with 'gantry up --mount', does not exist on the node`,
+      };
     mounts.push({ source: path, destination: path, readOnly: !writable });
   }
-  // What is mounted below another mount comes after it.
+  // Sort by path, so that a parent is mounted before anything nested in it.
   spec.mounts = mounts.sort((a, b) => (a.destination < b.destination ? -1 : 1));
   return undefined;
 };

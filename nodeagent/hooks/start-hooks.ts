@@ -1,8 +1,9 @@
 /**
- * Hooks: what must be in place before a container can be made, one file per concern. The runner calls
- * them in the order of `startHooks`; each adds its part to the plan of the container.
+ * Start hooks prepare everything that a container needs before it is created, with one file per concern. The
+ * runner calls them in the order of `startHooks`, and each fills in its part of the container's spec.
  *
- * Invariant: a hook may be killed at any point and run again; what it made, the task runner or the driver removes.
+ * Invariant: a hook may be interrupted at any point and run again. The task runner or the driver cleans up
+ * what it created.
  */
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -28,7 +29,9 @@ import { terminationHook } from './termination.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
 
-/** Cheap refusals first; the group last, so that a refused start leaves nothing behind. */
+/**
+ * Cheap checks come first. The cgroup is created last, so that a rejected start does not leave one behind.
+ */
 export const startHooks: readonly StartHook[] = [
   portsHook,
   devicesHook,
@@ -51,7 +54,10 @@ export const startHooks: readonly StartHook[] = [
   cgroupHook,
 ];
 
-/** Runs the hooks; gives the whole specification, or the first refusal. What a hook throws (a full disk) is one, too. */
+/**
+ * Runs the hooks and returns the complete container spec, or the first hook's reason for not starting. An
+ * exception (such as a full disk) becomes a CreateContainerError.
+ */
 export async function prepare(start: Start): Promise<{ spec: ContainerSpec } | { refusal: Postponement }> {
   for (const hook of startHooks) {
     const refusal = await hook(start).catch(

@@ -1,6 +1,6 @@
 /**
- * The last words of a container: a file of the node's, bound into it at `terminationMessagePath`, whose end
- * becomes the message of its termination.
+ * Termination messages. A file on the node is bind-mounted at the container's `terminationMessagePath`, and
+ * its tail becomes the message when the container exits.
  */
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
@@ -22,7 +22,7 @@ export const terminationHook: StartHook = async (start) => {
   const source = messageFile(node, record, cid);
   mkdirSync(dirname(source), { recursive: true, mode: 0o700 });
   writeFileSync(source, '');
-  // Whoever the container runs as may write.
+  // The container must be able to write the file, whichever user it runs as.
   chmodSync(source, 0o666);
   const destination = container.terminationMessagePath ?? defaultPath;
   spec.mounts = [...(spec.mounts ?? []), { source, destination, readOnly: false }];
@@ -38,7 +38,7 @@ export interface LastWords {
   exitCode: number;
 }
 
-/** Undefined when the container left none. */
+/** Returns the container's termination message, or undefined if there is none. */
 export async function lastWords(end: LastWords): Promise<string | undefined> {
   const { node, record, container, containerRecord, cid, exitCode } = end;
   const message = await tail(messageFile(node, record, cid), maxMessageBytes);
@@ -48,17 +48,23 @@ export async function lastWords(end: LastWords): Promise<string | undefined> {
   return lines(await tail(log, maxLogBytes)) || undefined;
 }
 
-/** When its end is written down: the next agent asks again after one that dies over it. */
+/**
+ * Deletes the termination message file. Call it only after the termination is recorded, so that an agent that
+ * crashes in between can read it again.
+ */
 export async function forgetLastWords({ node, record, cid }: Pick<LastWords, 'node' | 'record' | 'cid'>) {
   await rm(messageFile(node, record, cid), { force: true });
 }
 
-/** Without the time and the stream that stand before every line of a log. */
+/** Strips the timestamp and stream prefix from each log line. */
 function lines(log: string): string {
   return log.replaceAll(/^\S+ (?:stdout|stderr) [FP] /gm, '').trim();
 }
 
-/** Of all containers of the task with this directory, which may write there as much as they like. */
+/**
+ * Returns the directory with the termination message files of a task's containers. The size of those files is
+ * not limited.
+ */
 export function lastWordsDirectory(directory: string): string {
   return join(directory, 'termination');
 }

@@ -1,16 +1,21 @@
-/** The users of a container: of its task alone, where the node can do that and nothing speaks against it. */
+/**
+ * Gives the container a user namespace with its task's own ID range, if the node supports that and the task's
+ * settings allow it.
+ */
 import { userRangeOf, wantsOwnUsers } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
-  // Whose processes are seen by all has users that each of them may have.
+  // A shared process namespace uses the task's ID range, so that it is compatible with every container of the
+  // task.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
-  // Who is to see another container's processes needs rights over that one's users: the same users, or the node's.
+  // Joining another container's process namespace requires privileges over its users, so use the same user
+  // namespace or the host's.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
-  // Devices are the node's, and so are the rights to them.
+  // Devices belong to the host's users, so a container with devices stays in the host's user namespace.
   if (spec.deviceEdits?.length) return undefined;
   const user = spec.user ?? { uid: 0, gid: 0 };
   if (!wantsOwnUsers(record.task.spec, container, { root, user })) return undefined;
@@ -18,12 +23,14 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
     spec.userRange = userRangeOf(record, tasks);
     return undefined;
   }
-  return record.task.spec.hostUsers === false ? refused(problem ?? 'the driver has none') : undefined;
+  return record.task.spec.hostUsers === false
+    ? refused(problem ?? 'the driver does not support user namespaces')
+    : undefined;
 };
 
 function refused(why: string) {
   return {
     reason: 'CreateContainerConfigError',
-    message: `the task wants users of its own (hostUsers: false): ${why}`,
+    message: `the task requires a user namespace (hostUsers: false), which this node cannot provide: ${why}`,
   };
 }

@@ -1,10 +1,13 @@
-/** `$(NAME)` in the words of a container, as in Kubernetes. Pure. */
+/**
+ * Expands `$(NAME)` variable references in a container's command, arguments and environment, as Kubernetes
+ * does. Pure functions.
+ */
 
 const reference = /\$\$|\$\(([^)]*)\)/g;
 
 /**
- * Puts the values of variables in the place of `$(NAME)`. `$$` stands for one `$`, so `$$(NAME)` is kept from
- * it; a name nobody knows is left as it is written, and so is a shell's `$(date)`.
+ * Replaces each `$(NAME)` with the variable's value. `$$` yields one `$`, so `$$(NAME)` escapes a reference.
+ * Unknown names, such as a shell's `$(date)`, are left unchanged.
  */
 export function withVariables(text: string, variables: ReadonlyMap<string, string>): string {
   return text.replace(reference, (written, name?: string) =>
@@ -12,20 +15,20 @@ export function withVariables(text: string, variables: ReadonlyMap<string, strin
   );
 }
 
-/** The first name in the text that none of the variables has. */
+/** Returns the first variable that the text references and that is not defined. */
 export function unknownVariable(text: string, variables: ReadonlyMap<string, string>): string | undefined {
   const names = [...text.matchAll(reference)].map(([, name]) => name);
   return names.find((name) => name !== undefined && !variables.has(name));
 }
 
-/** By name, from entries such as `HOME=/root`. */
+/** Parses entries such as `HOME=/root` into a map from name to value. */
 export function variablesOf(environment: readonly string[]): Map<string, string> {
   return new Map(environment.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]));
 }
 
 /**
- * The same for the commands of probes and hooks, where only names that are known mean anything: `$$` is a shell's own number
- * there, and `$$(NAME)` is kept from it.
+ * Expands `$(NAME)` in the commands of probes and lifecycle hooks. Only defined names are expanded or escaped
+ * (`$$(NAME)`). Any other `$$` is left unchanged, because a shell uses it for its PID.
  */
 export function withKnownVariables(text: string, variables: ReadonlyMap<string, string>): string {
   return text.replace(/(\$?)\$\(([^)]*)\)/g, (written, kept: string, name: string) => {

@@ -1,4 +1,7 @@
-/** The volumes a container mounts. After the environment, which paths in them may name. */
+/**
+ * Prepares the container's volume mounts. Must run after the environment hook, because `subPathExpr` may
+ * reference variables.
+ */
 import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
@@ -21,7 +24,7 @@ export const volumesHook: StartHook = async (start) => {
   if (isPlainProcess(start)) return showSandbox(start, volumeMounts);
   const user = endingUserOf(record, start.tasks());
   if (user) {
-    const message = `claim ${JSON.stringify(user.claim)} is still in use by task ${user.task}, which ends`;
+    const message = `PersistentVolumeClaim ${JSON.stringify(user.claim)} is still in use by task ${user.task}, which is terminating`;
     return { reason: 'ClaimInUse', message, retryAtMs: start.nowMs() + lookAgainMs };
   }
   const wrong = volumeMounts.map((mount) => subPathProblem(mount, variables)).find(Boolean);
@@ -35,7 +38,10 @@ export const volumesHook: StartHook = async (start) => {
   }
 };
 
-/** A plain process is told where its sandbox is, and begins there. Its log is no other file than the node's. */
+/**
+ * Sets up the sandbox volume for an unconfined process, which cannot have mounts. Rewrites its environment
+ * and working directory to the sandbox's host path, and links `stdout` there to its log file.
+ */
 async function showSandbox(
   { cid, spec, volumes }: Start,
   mounts: readonly VolumeMount[],
@@ -43,7 +49,7 @@ async function showSandbox(
   if (mounts.some(({ mountPath, subPath }) => mountPath !== sandboxPath || subPath !== undefined))
     return {
       reason: 'ContainerCannotRun',
-      message: 'this node runs plain processes (driver unconfined): it cannot mount volumes',
+      message: 'cannot mount volumes on this node, which runs tasks as plain processes (driver unconfined)',
     };
   const [{ source } = { source: '' }] = await volumes.mount(cid, mounts);
   const told = `=${sandboxPath}`;
@@ -62,7 +68,10 @@ function withSubPath(mount: VolumeMount, variables: ReadonlyMap<string, string>)
   return subPathExpr === undefined ? mount : { ...rest, subPath: withVariables(subPathExpr, variables) };
 }
 
-/** Of a path that the variables do not complete, or lead out of the volume. */
+/**
+ * Returns an error message if `subPathExpr` references an undefined variable or expands to a path outside the
+ * volume.
+ */
 function subPathProblem(
   { subPathExpr }: VolumeMount,
   variables: ReadonlyMap<string, string>,
@@ -72,5 +81,5 @@ function subPathProblem(
   if (unknown !== undefined) return `subPathExpr ${subPathExpr}: the container has no variable ${unknown}`;
   const subPath = withVariables(subPathExpr, variables);
   if (isRelativePath(subPath)) return undefined;
-  return `subPathExpr ${subPathExpr} gives ${subPath}: must be a relative path without ..`;
+  return `subPathExpr ${subPathExpr} expands to ${subPath}, but must be a relative path without ..`;
 }

@@ -1,6 +1,6 @@
 /**
- * CNI plugins (github.com/containernetworking/cni, SPEC 1.0.0): programs that are told in their environment
- * what to do and for whom, take their configuration on standard input, and print a result or an error.
+ * Runs CNI plugins (github.com/containernetworking/cni, spec 1.0.0). A plugin reads the command and container
+ * from its environment and its configuration from stdin, and prints a result or an error.
  */
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -8,12 +8,12 @@ import { toolEnvironment } from '../command.ts';
 import { tryStartCommand } from '../start-command.ts';
 
 const cniVersion = '1.0.0';
-/** Where Debian's containernetworking-plugins puts them. */
+/** The directory in which Debian's containernetworking-plugins package installs the plugins. */
 const pluginDirectory = '/usr/lib/cni';
 
 export interface CniCall {
   command: 'ADD' | 'DEL' | 'CHECK';
-  /** Unique for the life of the attachment. */
+  /** The CNI container ID. It must be unique for as long as the attachment exists. */
   containerId: string;
   /** Path of the network namespace. */
   netns: string;
@@ -22,14 +22,20 @@ export interface CniCall {
 
 export type PluginConfig = { type: string } & Readonly<Record<string, unknown>>;
 
-/** As far as it is read here; the rest is handed on as it is. */
+/** The fields of a CNI result that Gantry reads. Other fields are passed through unchanged. */
 export interface CniResult {
   ips?: { address: string; gateway?: string }[];
-  /** Without a sandbox: on the node. */
+  /**
+   * The interfaces that the plugin created. An interface without `sandbox` is in the host's network
+   * namespace.
+   */
   interfaces?: { name: string; mac?: string; sandbox?: string }[];
 }
 
-/** Runs one plugin; gives its result (ADD). Throws ApiError ServiceUnavailable with what the plugin said. */
+/**
+ * Runs one plugin and returns its result (for ADD). Throws ApiError ServiceUnavailable with the plugin's
+ * error message.
+ */
 export async function runPlugin(
   call: CniCall,
   config: PluginConfig,

@@ -1,6 +1,6 @@
 /**
- * Says that somebody wants to reach jobs that may have no tasks: for whoever waits, and while their services are in use.
- * What is in use the kernel knows, which counts their packets.
+ * Reports demand for jobs that can scale to zero, while a connection waits for them and while their Services
+ * receive traffic. Traffic is detected from nftables packet counters.
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -27,7 +27,7 @@ const lookMs = 5_000;
 export class Demand {
   readonly #client: Client;
   readonly #loop: Loop;
-  /** Of services whose jobs may have no tasks: by `10.96.0.7 80`. */
+  /** The scale-to-zero jobs behind each Service port, keyed by address and port (`10.96.0.7 80`). */
   #jobs: ReadonlyMap<string, readonly string[]> = new Map();
   #packets: ReadonlyMap<string, number> = new Map();
 
@@ -56,7 +56,7 @@ export class Demand {
     );
   }
 
-  /** Of jobs that are gone nothing is to be said. */
+  /** Reports demand for each job to the API server. Ignores jobs that have been deleted. */
   async tell(jobs: readonly string[]): Promise<void> {
     for (const key of jobs) {
       try {

@@ -1,4 +1,4 @@
-/** Lets the kernel of this machine pass packets on, which it does only when it is told to. */
+/** Enables IP forwarding in the kernel, where it is off by default. */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import type { Family } from '../../lib/ip-address.ts';
 
 const files = { 4: 'ipv4/ip_forward', 6: 'ipv6/conf/all/forwarding' } as const;
 
-/** Repeatable. */
+/** Enables forwarding for an IP family. Idempotent. */
 export async function allowForwarding(family: Family, settings = '/proc/sys/net'): Promise<void> {
   const file = join(settings, files[family]);
   if ((await settingOf(file)) === '1') return;
@@ -14,7 +14,10 @@ export async function allowForwarding(family: Family, settings = '/proc/sys/net'
   await writeFile(file, '1');
 }
 
-/** Who passes on takes itself for a router, and forgets those that it has its own way out from, unless a link says otherwise. */
+/**
+ * Sets accept_ra=2 on interfaces that accept router advertisements. Otherwise, enabling IPv6 forwarding would
+ * make the machine ignore them and lose its default route.
+ */
 async function keepHearingRouters(linksDirectory: string): Promise<void> {
   const links = (await readdir(linksDirectory)).filter((name) => name !== 'all' && name !== 'default');
   for (const link of links) {
@@ -22,7 +25,7 @@ async function keepHearingRouters(linksDirectory: string): Promise<void> {
     try {
       if ((await settingOf(file)) === '1') await writeFile(file, '2');
     } catch (error) {
-      // Links of tasks come and go.
+      // Ignore the error if the interface was removed in the meantime, as task interfaces often are.
       if (existsSync(file)) throw error;
     }
   }

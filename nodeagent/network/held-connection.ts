@@ -1,8 +1,14 @@
-/** The two halves of a connection that was held: to the task, and between the task and the client. */
+/**
+ * Completes a client connection that was held while a job scaled up from zero: connects to the task and
+ * relays data in both directions.
+ */
 import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 
-/** `10.0.0.1 . 8080`, as in the rules of services. Undefined when nobody listens there. */
+/**
+ * Connects to a target in the Service rules' format (`10.0.0.1 . 8080`). Returns undefined if the connection
+ * fails or times out.
+ */
 export function connectTo(target: string, clock: Clock): Promise<Socket | undefined> {
   const [host = '', port] = target.split(' . ');
   return new Promise((resolve) => {
@@ -24,7 +30,7 @@ export function connectTo(target: string, clock: Clock): Promise<Socket | undefi
 
 const connectTimeoutMs = 5_000;
 
-/** Each side hears all that the other said, and that it has ended; when one breaks, so does the other. */
+/** Pipes data in both directions and propagates half-closes. An error on either socket destroys the other. */
 export function relay(client: Socket, task: Socket): void {
   for (const [from, to] of [
     [client, task],

@@ -1,25 +1,31 @@
-/** What differs between IPv4 and IPv6 in the words of the kernel's tools. All else of the network is written once, for both. */
+/**
+ * The keywords and constants that differ between IPv4 and IPv6 in nft, ip and related tools. The rest of the
+ * network code is shared by both families.
+ */
 
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';
 import { type Family, familyOf, rangeFamily } from '../../lib/ip-address.ts';
 
 export interface FamilyWords {
   family: Family;
-  /** In nftables: of the table, and of the header that is looked at. */
+  /** The nftables keyword for both the table family and the IP header. */
   nft: 'ip' | 'ip6';
-  /** What sets of nftables have in them. */
+  /** The nftables type of an address in a set. */
   element: 'ipv4_addr' | 'ipv6_addr';
-  /** For `ip`. */
+  /** The option that selects this family in the `ip` command. */
   option: '-4' | '-6';
-  /** For `conntrack -f`. */
+  /** The family name to pass to `conntrack -f`. */
   conntrack: 'ipv4' | 'ipv6';
   iptables: 'iptables' | 'ip6tables';
-  /** Of one address alone. */
+  /** The prefix length of a single address. */
   bits: 32 | 128;
-  /** In an error of ICMP, after how many bits the port is that the datagram in it was from and for. */
+  /**
+   * The ICMP protocol name, and the bit offset within an ICMP error of the original datagram's destination
+   * port.
+   */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;
-  /** The rest of the world. */
+  /** The CIDR that matches every address. */
   everywhere: string;
 }
 
@@ -50,18 +56,23 @@ export const wordsOf: Readonly<Record<Family, FamilyWords>> = {
   },
 };
 
-/** Of an address or a range; names that lead to this machine are taken for IPv4. */
+/**
+ * Returns the keywords for the IP family of an address or CIDR. Anything else, such as `localhost`, is
+ * treated as IPv4.
+ */
 export function familyWords(text: string): FamilyWords {
   const range = text.includes('/') ? rangeOrNone(text) : undefined;
   return wordsOf[range ? rangeFamily(range) : (familyOf(text) ?? 4)];
 }
 
-/** Those of the family. */
+/** Returns the addresses or CIDRs that belong to the given IP family. */
 export function ofFamily(texts: readonly string[], family: Family): string[] {
   return texts.filter((text) => familyWords(text).family === family);
 }
 
-/** Of a node or a task: one address, or a second one of the other IP family beside it. */
+/**
+ * The addresses of a node or task: a primary address and, if dual-stack, a second one in the other IP family.
+ */
 export interface Addresses {
   address: string;
   secondAddress?: string | undefined;

@@ -1,16 +1,19 @@
 /**
- * The kernel leads packets where it led the first of them, for as long as they come, whatever its rules say by then. That is
- * wrong for datagrams, and for who knocks in vain at an endpoint that is gone. Which of these ways are wrong is told by what
- * `conntrack` lists. Pure.
+ * Finds stale conntrack entries. Conntrack pins a flow to its first endpoint even after the rules change,
+ * which breaks UDP flows and unanswered TCP connection attempts to removed endpoints. Pure functions that
+ * parse `conntrack` output such as:
  *
  *   udp 17 29 src=10.0.0.9 dst=10.96.0.7 sport=4711 dport=53 src=10.0.0.1 dst=10.0.0.9 sport=8080 dport=4711 …
  */
 import type { ServicePortRule } from './virtual-ips.ts';
 
-/** By `10.96.0.7 53`: where that leads, as in the rule. */
+/** The current endpoints of each Service port, keyed by address and port (`10.96.0.7 53`). */
 export type KeptTargets = ReadonlyMap<string, readonly string[]>;
 
-/** By protocol: the ways to ask `conntrack` for; connections that stand are nobody's to move. */
+/**
+ * The `conntrack` filter arguments for each protocol. Established TCP connections are excluded, because they
+ * must stay with their endpoint.
+ */
 export const keptWays = { UDP: ['-p', 'udp'], TCP: ['-p', 'tcp', '--state', 'SYN_SENT'] } as const;
 
 export function keptTargets(rules: readonly ServicePortRule[], protocol: keyof typeof keptWays): KeptTargets {
@@ -20,7 +23,10 @@ export function keptTargets(rules: readonly ServicePortRule[], protocol: keyof t
 
 const entry = /dst=(\S+) sport=\d+ dport=(\d+) .*?src=(\S+) dst=\S+ sport=(\d+)/;
 
-/** Those that lead from a service to none of its targets, as `conntrack` names all clients who take them. */
+/**
+ * Returns a `conntrack` filter for each Service port and endpoint pair that has entries but is no longer a
+ * valid target.
+ */
 export function wrongWays(listed: string, targets: KeptTargets): Set<string> {
   const ways = listed.split('\n').flatMap((line) => {
     const [, address, port, to, toPort] = entry.exec(line) ?? [];

@@ -1,4 +1,6 @@
-/** How much a node can offer of its network and its disk: as it was told, or as its link says. */
+/**
+ * Determines the node's network and disk bandwidth capacity, from flags or from the interface's link speed.
+ */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,7 @@ import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth
 import { canonicalQuantity, type ResourceList } from '../../api/meta/quantity.ts';
 import type { AgentFlags } from '../flags.ts';
 
-/** For the node's capacity; what is not known is not offered. */
+/** Returns the bandwidth entries for the node's capacity. An unknown bandwidth is omitted. */
 export async function bandwidthCapacity({
   address,
   networkBandwidth: network,
@@ -20,8 +22,9 @@ export async function bandwidthCapacity({
 }
 
 /**
- * Bits a second of the link that has the address; undefined where the kernel does not know, as on many virtual machines.
- * `directory`: what the kernel tells of interfaces, perhaps those of another network namespace.
+ * Returns the speed, in bits per second, of the interface that has the address. Undefined if the kernel does
+ * not know it, as on many virtual machines. `directory` is the sysfs interface directory, which may belong to
+ * another network namespace.
  */
 export async function linkSpeed(
   address: string,

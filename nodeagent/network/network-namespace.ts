@@ -1,6 +1,7 @@
 /**
- * Makes a network namespace, as a mounted file. One that belongs to a task's own users is made together with
- * their user namespace: who enters that (as `runc exec` does) may enter the network as well.
+ * Creates a network namespace that persists as a bind-mounted file. For a task with a user namespace, both
+ * are created together, so that a process that enters the user namespace (as `runc exec` does) may also enter
+ * the network namespace.
  */
 // Not execa: this runs at the start of a task (docs/design/0008).
 import { spawn } from 'node:child_process';
@@ -13,11 +14,14 @@ import { runStartCommand } from '../start-command.ts';
 
 export interface NetworkOwner {
   range: UserRange;
-  /** Where the user namespace is mounted. */
+  /** The path at which to mount the user namespace. */
   path: string;
 }
 
-/** Both paths are made here and must not be mounts yet. */
+/**
+ * Creates the namespace at `path`. This function creates both `path` and `owner.path`, and neither may be a
+ * mount point yet.
+ */
 export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): Promise<void> {
   await writeFile(path, '');
   if (!owner) {
@@ -30,7 +34,7 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   try {
-    // Its echo comes from within the new namespaces.
+    // When `cat` echoes this byte, it is running inside the new namespaces.
     holder.stdin.write('.');
     await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit').then(refused)]);
     const own = `/proc/${holder.pid}`;
@@ -44,5 +48,5 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
 }
 
 function refused(): never {
-  throw new Error('unshare makes no user and network namespace');
+  throw new Error('unshare failed to create a user and network namespace');
 }

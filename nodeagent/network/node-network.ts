@@ -1,6 +1,6 @@
 /**
- * The network of a node as its tasks see it: the names of services, answered by this agent's DNS, and their
- * addresses, translated by the kernel. What cannot be had here is said in the node's conditions, and tasks do without.
+ * The node's networking for tasks: cluster DNS served by the agent, and Service IPs translated by the kernel.
+ * A feature that is unavailable is reported in the node's conditions, and tasks run without it.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
@@ -29,32 +29,37 @@ import { SourceGuard } from './source-guard.ts';
 
 export interface NodeNetworkOptions {
   client: Client;
-  /** The node's: one, or one of each IP family, the first being that which it is known by. */
+  /** The node's addresses, at most one per IP family. The first is the primary address. */
   addresses: readonly string[];
-  /** Last part of the cluster's names. */
+  /** The cluster's name, which is its DNS domain. */
   cell: string;
-  /** 0: no DNS on this node. */
+  /** The port of the cluster DNS server. 0 disables DNS on this node. */
   dnsPort: number;
   /** The node's name. */
   node: string;
-  /** Whether the kernel is to lead addresses of services to endpoints, for everything in the agent's network namespace. */
+  /**
+   * Whether nftables forwards Service IPs to endpoints. The rules apply to the agent's whole network
+   * namespace.
+   */
   serviceProxy: 'nft' | 'none';
-  /** Where tasks have their own networks from, `10.88.1.0/24,fd88:0:0:1::/64`; `auto`: what the controllers say; absent: they have none. */
+  /**
+   * The CIDRs for task addresses, such as `10.88.1.0/24,fd88:0:0:1::/64`, or `auto` to let the controllers
+   * allocate them. If unset, tasks can use only the host network.
+   */
   taskCidr?: string | undefined;
-  /** How tasks of other nodes are reached; default: auto. */
+  /** How to route to tasks on other nodes. Defaults to `auto`. */
   routes?: RouteMode;
-  /** Of this node. */
+  /** Returns the tasks on this node. */
   tasks: NodePoliciesOptions['tasks'];
-  /** For what must outlive the agent. */
+  /** The directory for state that must survive an agent restart. */
   directory: string;
-  /** Where the networks of tasks are on record. */
+  /** The directory that holds the records of the tasks' network namespaces. */
   runDirectory: string;
   logger: Logger;
   clock?: Clock;
 }
 
-const awaitingRange =
-  'the node waits for addresses for its tasks, which the controllers allot (--cluster-cidr)';
+const awaitingRange = 'waiting for the controllers to allocate a task CIDR to this node from --cluster-cidr';
 
 export class NodeNetwork {
   readonly data: ServiceData;
@@ -62,17 +67,17 @@ export class NodeNetwork {
   #dns: readonly DnsServer[] = [];
   #resolution: TaskResolution | undefined;
   readonly #proxy: ServiceProxy | undefined;
-  /** Where this node answers for others than itself; undefined where it leads no addresses. */
+  /** The layer 2 announcer for load balancer IPs. Undefined if the service proxy is disabled. */
   readonly answered: AnsweredAddresses | undefined;
-  /** Who may reach tasks with addresses of their own, and whom these may; undefined where there are none. */
+  /** Enforces network policies. Undefined if the node has no task network. */
   readonly policies: NodePolicies | undefined;
-  /** Holds tasks to their own addresses; undefined where they have none. */
+  /** Prevents tasks from spoofing source addresses. Undefined if the node has no task network. */
   readonly sources: SourceGuard | undefined;
   readonly #ranges: RangeData | undefined;
-  /** For each family that the node has an address of; none: its tasks have no addresses of their own. */
+  /** One route manager for each of the node's IP families. Empty if the node has no task network. */
   readonly #routes: readonly NodeRoutes[];
-  #proxyProblem: string | undefined = 'the service proxy is switched off on this node';
-  #dnsProblem = 'DNS is switched off on this node';
+  #proxyProblem: string | undefined = 'the service proxy is disabled on this node';
+  #dnsProblem = 'DNS is disabled on this node';
 
   constructor(options: NodeNetworkOptions) {
     const { client, directory, node, addresses, taskCidr, logger, clock = systemClock } = options;
@@ -113,12 +118,12 @@ export class NodeNetwork {
     }
   }
 
-  /** How tasks find names; undefined where they do it as the node does. */
+  /** The cluster DNS settings for tasks. If undefined, tasks use the node's resolv.conf. */
   get resolution(): TaskResolution | undefined {
     return this.#resolution;
   }
 
-  /** Where tasks have their addresses from, a range for each IP family; none: there are none, or not all of them yet. */
+  /** The node's task CIDRs, one per IP family. Empty if there are none or not all of them are set up yet. */
   get taskRanges(): readonly string[] {
     const all = this.#ranges?.own ?? [];
     const present = this.#routes.flatMap(({ range }) => range ?? []);
@@ -127,24 +132,27 @@ export class NodeNetwork {
     return own.every((range) => present.includes(range)) ? own : [];
   }
 
-  /** Why tasks would not find what they need here; undefined: they do. */
+  /** The reason why the network is not ready for tasks, or undefined if it is ready. */
   get notReady(): { reason: string; message: string } | undefined {
     if (this.#routes.length === 0 || this.taskRanges.length > 0) return undefined;
     return { reason: 'NetworkNotReady', message: awaitingRange };
   }
 
-  /** Whether tasks that leave the cluster go as the node without a rule of their own. */
+  /**
+   * Whether a node-wide rule masquerades traffic that leaves the cluster, so that tasks need no individual
+   * rules.
+   */
   get masquerades(): boolean {
     const used = this.#routes.filter(({ range }) => range !== undefined);
     return used.length > 0 && used.every(({ masquerades }) => masquerades);
   }
 
-  /** Resolves when it is known what this node has, as far as anybody tells it. */
+  /** Resolves when the node's task CIDRs are known, or after a timeout if the API server is unreachable. */
   async whenSettled(): Promise<void> {
     await Promise.all(this.#routes.map((routes) => routes.whenSettled()));
   }
 
-  /** Calls `listener` when the node has its addresses for tasks, or others than before. */
+  /** Calls `listener` when the node's task CIDRs are assigned or change. */
   onChange(listener: () => void): void {
     for (const routes of this.#routes) routes.onChange(listener);
   }
@@ -184,7 +192,7 @@ export class NodeNetwork {
             type: 'ServiceAddresses',
             status: 'True',
             reason: 'NftTranslates',
-            message: 'addresses of services lead to their endpoints',
+            message: 'Service IPs are forwarded to their endpoints',
           }
         : {
             type: 'ServiceAddresses',
@@ -199,20 +207,20 @@ export class NodeNetwork {
     const type = taskNetworksCondition;
     if (this.notReady) return { type, status: 'False', reason: awaitsRange, message: awaitingRange };
     if (this.#routes.length === 0) {
-      const message = 'tasks share the address and the ports of their node';
+      const message = 'the node has no task network; tasks share its IP address and ports';
       return { type, status: 'False', reason: 'NetworkOfTheNode', message };
     }
     const problem = this.#routeProblem;
     const forgery = this.sources?.problem;
     const where = this.taskRanges.join(' and ');
-    const message = `tasks can have an address of their own in ${where}${forgery ? `, and send under those of others (${forgery})` : ''}`;
+    const message = `tasks can get their own IP address from ${where}${forgery ? `; source address spoofing is not prevented (${forgery})` : ''}`;
     return problem === undefined
       ? { type, status: 'True', reason: 'OwnNetworks', message }
       : {
           type,
           status: 'True',
           reason: 'RoutesMissing',
-          message: `${message}, but some nodes and they do not reach each other: ${problem}`,
+          message: `${message}, but routes to some nodes are missing: ${problem}`,
         };
   }
 
@@ -220,10 +228,13 @@ export class NodeNetwork {
     const mistaken = this.#ranges?.mistaken;
     return mistaken === undefined
       ? this.#routes.find(({ problem }) => problem !== undefined)?.problem
-      : `the Node says ${mistaken}, and keeps that until it is deleted and the agent started again`;
+      : `the Node object has the task CIDR ${mistaken}, which differs from --task-cidr; to change it, delete the Node and restart the agent`;
   }
 
-  /** Services of the namespace whose addresses lead anywhere here. */
+  /**
+   * Returns the namespace's Services for which tasks get environment variables. Returns none if Service IPs
+   * are not forwarded on this node.
+   */
   linkedServices(namespace: string): Service[] {
     if (!this.hasVirtualIps) return [];
     return this.data.services().filter(({ metadata }) => metadata.namespace === namespace);
@@ -233,12 +244,15 @@ export class NodeNetwork {
     try {
       await proxy.start();
       this.onChange(() => proxy.wake());
-      // Only a node that can lead them on.
+      // Announce load balancer IPs only if this node can forward their traffic.
       await this.answered?.start();
       this.#proxyProblem = undefined;
     } catch (error) {
-      this.#proxyProblem = `names lead to endpoints instead: ${(error as Error).message}`;
-      this.#options.logger.warn({ err: error }, 'addresses of services lead nowhere on this node');
+      this.#proxyProblem = `the service proxy failed to start, so Service names resolve directly to endpoints: ${(error as Error).message}`;
+      this.#options.logger.warn(
+        { err: error },
+        'failed to start the service proxy; Service IPs do not work on this node',
+      );
     }
   }
 
@@ -260,24 +274,24 @@ export class NodeNetwork {
       try {
         await dns.listen(address, dnsPort);
         this.#dns = [...this.#dns, dns];
-        // One is asked: some programs would ask all of them each time.
+        // Give tasks only one nameserver, because some programs query all of them every time.
         this.#resolution ??= { nameservers: [address], zone: cell };
       } catch (error) {
         this.#dnsProblem = `DNS cannot listen on ${address}: ${(error as Error).message}`;
-        logger.warn({ address, err: error }, 'no DNS at this address of the node');
+        logger.warn({ address, err: error }, 'failed to start the DNS server on this node address');
       }
     }
   }
 }
 
-/** Those the node itself asks; a server must not ask itself. */
+/** Returns the node's upstream resolvers, excluding its own addresses to avoid a forwarding loop. */
 function resolversOf(own: readonly string[]): Resolver[] {
   const file = '/etc/resolv.conf';
   const { nameservers } = parseResolvConf(existsSync(file) ? readFileSync(file, 'utf8') : '');
   return nameservers.filter((each) => !own.includes(each)).map((each) => ({ address: each, port: 53 }));
 }
 
-/** Those of the node and of its tasks. */
+/** Returns a predicate for whether an address belongs to the node or one of its tasks. */
 export function ownAddresses(
   addresses: readonly string[],
   taskRanges: () => readonly string[] = () => [],

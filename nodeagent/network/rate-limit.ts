@@ -1,23 +1,27 @@
 /**
- * Limits of a task's traffic, held by the kernel (tc-tbf) through the CNI plugin `bandwidth`: on the node's end of its
- * interface for what comes in, on a device of its own (ifb) for what goes out. The task can change neither.
+ * Limits a task's network bandwidth with tc-tbf, through the `bandwidth` CNI plugin. Ingress is limited on
+ * the host end of the task's veth pair, and egress on a separate ifb device. The task cannot change either
+ * limit.
  */
 import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import { tryCommand } from '../command.ts';
 import type { CniResult, PluginConfig } from './cni.ts';
 
-/** So much of a second's traffic may come at once. */
+/** The burst size, as a fraction of one second's traffic. */
 const burstShare = 0.1;
-/** The largest packet that the kernel hands on whole. */
+/** The minimum burst size: the largest packet that the kernel passes unsegmented (64 KiB). */
 const leastBurstBits = 8 * 64 * 1024;
-/** The kernel counts a burst in 32 bits. */
+/** The maximum burst size, because the kernel stores it in 32 bits. */
 const mostBurstBits = 2 ** 31;
 
 export function hasRates({ ingress, egress }: NetworkRates): boolean {
   return ingress !== undefined || egress !== undefined;
 }
 
-/** Without rates it is good for taking a limit away. */
+/**
+ * Returns the `bandwidth` plugin's configuration. A configuration without rates can be used to remove a
+ * limit.
+ */
 export function rateLimit({ ingress, egress }: NetworkRates): PluginConfig {
   return {
     type: 'bandwidth',
@@ -30,7 +34,10 @@ function burstOf(rate: number): number {
   return Math.min(mostBurstBits, Math.max(leastBurstBits, Math.ceil(rate * burstShare)));
 }
 
-/** The plugin leaves those of an interface in place, which usually goes with them. */
+/**
+ * Removes the qdiscs from the host end of the task's veth pair. The plugin does not, because the interface is
+ * normally deleted at the same time.
+ */
 export async function removeQueues({ interfaces = [] }: CniResult): Promise<void> {
   const ends = interfaces.filter(({ name, sandbox }) => !sandbox && name.startsWith('veth'));
   for (const { name } of ends)

@@ -1,4 +1,7 @@
-/** The end of what agents have made in the kernel's network: it goes, and nothing else does. */
+/**
+ * Removes the interfaces, routes and nftables tables that the agent created, and leaves all other network
+ * configuration unchanged.
+ */
 import { readFile, readlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryCommand } from '../command.ts';
@@ -13,14 +16,15 @@ import { removeTaskBridge, TaskNetworks } from './task-networks.ts';
 const ownNetwork = '/proc/self/ns/net';
 const claimIn = (runDirectory: string): string => join(runDirectory, 'network-namespace');
 
-/** Before anything is made: says in which network it is. */
+/** Records which network namespace the agent configures. Call it before creating anything there. */
 export async function claimNetwork(runDirectory: string): Promise<void> {
   await writeFile(claimIn(runDirectory), await readlink(ownNetwork));
 }
 
 /**
- * Repeatable; the tasks must have ended before. Nodes of local clusters have networks of their own, which go as a whole: there is
- * nothing to do for them in that of the machine.
+ * Removes the node's network configuration. Idempotent; the tasks must have exited. Does nothing if the agent
+ * used another network namespace, as nodes of local clusters do, because that namespace is deleted as a
+ * whole.
  */
 export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   const claimed = await readFile(claimIn(runDirectory), 'utf8').catch(() => undefined);

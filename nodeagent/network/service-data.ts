@@ -1,7 +1,7 @@
 /**
- * What the node knows of services: the informers of Services and EndpointSlices, with a copy on disk. DNS and
- * address translation read it. Cut off from the API server it is the last that was heard; an agent that
- * starts cut off begins with the copy.
+ * The node's cache of Services and EndpointSlices, which DNS and the service proxy read. While the API server
+ * is unreachable, it serves the last known state. It is also stored on disk, for an agent that starts during
+ * an outage.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ import type { ServiceNames } from '../dns/zone.ts';
 
 export interface ServiceDataOptions {
   client: Client;
-  /** Where the copy is kept. */
+  /** The directory that holds the on-disk copy of the Services and EndpointSlices. */
   directory: string;
   logger: Logger;
   clock: Clock;
@@ -37,7 +37,7 @@ interface Caches {
   slices: ObjectReader<EndpointSlice>;
 }
 
-/** Changes come in crowds; one copy is enough for them. */
+/** How often the cache is written to disk at most, so that a burst of changes causes only one write. */
 const copyIntervalMs = 5_000;
 const ofService = 'service';
 const ofJob = 'job';
@@ -50,7 +50,7 @@ export class ServiceData implements ServiceNames {
   readonly #file: string;
   readonly #logger: Logger;
   readonly #copying: Loop;
-  /** Answers until the first lists are there; undefined when there is no copy. */
+  /** The data loaded from disk, used until the informers have synced. Undefined if there is no copy. */
   #copied: Caches | undefined;
   #isCopied = true;
 
@@ -89,7 +89,7 @@ export class ServiceData implements ServiceNames {
     void Promise.all([this.#services.whenSynced(), this.#slices.whenSynced()]).then(listener);
   }
 
-  /** Whether what is not here does not exist. */
+  /** Whether the data is complete, either from the API server or from the on-disk copy. */
   get isKnown(): boolean {
     return this.#hasSynced || this.#copied !== undefined;
   }
@@ -114,7 +114,7 @@ export class ServiceData implements ServiceNames {
     return this.#caches.slices.by(ofJob, `${namespace}/${job}`);
   }
 
-  /** Of the pods that rules of network policies name by their labels: the group with this id. */
+  /** Returns the EndpointSlices of a peer group: the pods that a network policy rule selects by label. */
   slicesOfPeers(group: string): EndpointSlice[] {
     return this.#caches.slices.by(ofPeers, `${systemNamespace}/${group}`);
   }
@@ -160,7 +160,7 @@ export class ServiceData implements ServiceNames {
       for (const slice of slices) copied.slices.set(slice);
       return copied;
     } catch (error) {
-      this.#logger.debug({ err: error }, 'no copy of the services yet');
+      this.#logger.debug({ err: error }, 'no cached Services found on disk');
       return undefined;
     }
   }

@@ -104,7 +104,7 @@ describe('a task that may run at most once', () => {
       const fenced = items.filter(({ reason }) => reason === 'Fenced');
       return fenced.length > 0 && fenced;
     });
-    expect(events[0]?.message).toMatch(/^the control plane was not heard since \d{4}-/);
+    expect(events[0]?.message).toMatch(/^the node has had no contact with the control plane since \d{4}-/);
     clearInterval(watch);
     expect(most).toBe(1);
     expect(seen.size).toBe(2);

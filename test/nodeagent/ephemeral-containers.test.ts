@@ -88,7 +88,7 @@ describe('an ephemeral container', () => {
     const refusal = await processHook(start);
     expect(start.spec).toMatchObject(spec);
     expect(refusal?.message).toBe(
-      main === waiting ? 'waits for container main, which does not run' : undefined,
+      main === waiting ? 'waiting for target container main, which is not running' : undefined,
     );
   });
 });

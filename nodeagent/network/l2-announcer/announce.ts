@@ -1,14 +1,17 @@
-/** What machines of a link tell each other of an address, beside the answers that the kernel gives (ARP, NDP). */
+/**
+ * Announces a load balancer IP on the local network and detects address conflicts, using ARP or NDP. The
+ * kernel handles ordinary replies.
+ */
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import { tryCommand } from '../../command.ts';
 import { advertise, isAdvertised } from './neighbour-discovery.ts';
 
-/** One packet may get lost. */
+/** The number of announcements to send, because a packet may be lost. */
 const times = 3;
 
 /**
- * Tells the link that the address is now here: others may know it by another machine, for minutes. Resolves when all is said; with
- * why nothing could be.
+ * Announces that the address is now on this machine, because neighbors may cache its previous location for
+ * minutes. Returns an error message if the announcement could not be sent.
  */
 export async function announce(address: string, device: string): Promise<string | undefined> {
   if (isIpAddress(address, 6)) return advertise(address, device, times);
@@ -19,7 +22,7 @@ export async function announce(address: string, device: string): Promise<string 
   return exitCode === undefined ? stderr : undefined;
 }
 
-/** Whether another machine answers for it. */
+/** Returns whether another machine on the network responds to ARP or NDP requests for the address. */
 export async function isAnsweredElsewhere(address: string, device: string): Promise<boolean> {
   if (isIpAddress(address, 6)) return isAdvertised(address, device);
   const ask = ['arping', '-q', '-D', '-f', '-c', '1', '-w', '1', '-I', device, address];

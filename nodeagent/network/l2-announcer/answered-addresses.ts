@@ -1,11 +1,11 @@
 /**
- * Answers on the links of this machine for addresses of load balancers that this node was chosen for (controllers/load-balancer):
- * the kernel has them, for a few seconds at a time, and answers whoever asks (ARP, NDP). What becomes of their packets is up to the
- * rules of services, which every node has.
+ * The layer 2 announcer for the load balancer IPs assigned to this node (controllers/load-balancer). It adds
+ * each IP to an interface with a lifetime of a few seconds and keeps renewing it, so that the kernel responds
+ * to ARP and NDP requests. The Service rules, which every node has, then forward the packets.
  *
- * Invariant: an address is had no longer than an agent lives that renews it. When this one ends or is frozen, the kernel takes
- * it away before another node is told to answer. A node that is cut off from the API server goes on, as nobody else may be told
- * either, but gives way to whoever answers beside it.
+ * Invariant: the node holds an IP only while the agent renews it. If the agent exits or freezes, the kernel
+ * removes the IP before another node is assigned. A node that cannot reach the API server continues to
+ * announce, because other nodes may be cut off too, but it yields if another machine responds for the IP.
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
@@ -24,19 +24,20 @@ import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.t
 
 export interface AnsweredAddressesOptions {
   data: { readonly isKnown: boolean; services(): Service[]; onChange(listener: () => void): void };
-  /** Its name. */
+  /** The name of this node. */
   node: string;
   logger: Logger;
   clock: Clock;
 }
 
 const renewMs = (answersForSeconds * 1000) / 4;
-/** Where nothing is answered for, links are looked at now and then. */
+/** How often to check the interfaces while the node announces no addresses. */
 const idleMs = 30_000;
 
 /**
- * How the kernel has an address. One of IPv6 is had at once, although the node before may have it for a moment longer, and is
- * never preferred: the machine's own connections would come from it.
+ * The `ip address` options for each IP family. An IPv6 address skips duplicate address detection, because the
+ * previous node may briefly still hold it. It is also never preferred, so that the machine does not use it as
+ * a source address.
  */
 const terms = {
   4: `valid_lft ${answersForSeconds} preferred_lft ${answersForSeconds}`,
@@ -49,10 +50,10 @@ export class AnsweredAddresses {
   readonly #options: AnsweredAddressesOptions;
   readonly #loop: Loop;
   readonly #listeners: (() => void)[] = [];
-  /** By address: the device. */
+  /** Maps each announced address to its interface. */
   #held: ReadonlyMap<string, string> = new Map();
   #links = '';
-  /** When the node was last heard by an API server (monotonic). */
+  /** The monotonic time of the node's last successful contact with an API server. */
   #heardMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: AnsweredAddressesOptions) {
@@ -68,7 +69,7 @@ export class AnsweredAddresses {
     });
   }
 
-  /** Networks of this machine's links: `10.0.0.0/24,192.168.1.0/24`. */
+  /** The subnets of this machine's interfaces, such as `10.0.0.0/24,192.168.1.0/24`. */
   get links(): string {
     return this.#links;
   }
@@ -77,18 +78,18 @@ export class AnsweredAddresses {
     return this.#held.size > 0;
   }
 
-  /** An API server has just confirmed that it knows of this node. */
+  /** Records that the node has just contacted an API server successfully. */
   heard(): void {
     this.#heardMs = this.#options.clock.monotonicMs();
   }
 
-  /** Calls `listener` when one of these is another. */
+  /** Calls `listener` when `links` or `isAnswering` changes. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
   async start(): Promise<void> {
-    // The loop tries again, and says what is wrong.
+    // Ignore a failure here. The loop retries and logs the error.
     await this.#step().catch(() => {});
     this.#options.data.onChange(() => {
       if (this.isAnswering || this.#wanted().length > 0) this.#loop.wake();
@@ -96,7 +97,10 @@ export class AnsweredAddresses {
     this.#loop.start();
   }
 
-  /** What is had goes on for a moment: the next agent may be there by then. */
+  /**
+   * Stops renewing the addresses. They stay until their lifetime expires, so that a restarted agent can take
+   * over without a gap.
+   */
   stop(): Promise<void> {
     return this.#loop.stop();
   }
@@ -151,9 +155,10 @@ export class AnsweredAddresses {
 
   #announce(address: string, device: string): void {
     const { logger, node } = this.#options;
-    logger.info({ node, address, device }, 'answering for an address of a load balancer');
+    logger.info({ node, address, device }, 'announcing a load balancer IP');
     void announce(address, device).then((problem) => {
-      if (problem !== undefined) logger.warn({ address, problem }, 'nobody was told of the address');
+      if (problem !== undefined)
+        logger.warn({ address, problem }, 'failed to announce a load balancer IP on the local network');
     });
   }
 }

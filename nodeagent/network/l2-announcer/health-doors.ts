@@ -1,6 +1,6 @@
 /**
- * Tells load balancers whether this node has endpoints of a service that leads only to its own (`externalTrafficPolicy: Local`):
- * at the service's healthCheckNodePort, in the words of kube-proxy.
+ * Serves the healthCheckNodePort of Services with `externalTrafficPolicy: Local`, which reports to load
+ * balancers whether this node has local endpoints. Responses use kube-proxy's format.
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
@@ -12,7 +12,7 @@ import { familyWords, ofFamily } from '../ip-family.ts';
 
 export interface HealthDoorsOptions {
   node: string;
-  /** One of the node's: a node with two has doors at each. */
+  /** The node address to listen on. A dual-stack node has one instance per address. */
   nodeAddress: string;
   logger: Logger;
 }
@@ -33,7 +33,10 @@ export class HealthDoors {
     this.#options = options;
   }
 
-  /** One port that somebody else has keeps no other closed; it is tried again with the next change. */
+  /**
+   * Opens and closes health check servers to match the Services. A port that is in use does not affect the
+   * others, and is retried on the next change.
+   */
   async follow(services: readonly Service[], slicesOf: SlicesOf): Promise<void> {
     const wanted = new Map(
       services.flatMap(({ metadata: { namespace = '', name }, spec }) =>
@@ -79,7 +82,10 @@ export class HealthDoors {
       door.server.listen({ host: nodeAddress, port });
       await once(door.server, 'listening');
     } catch (error) {
-      logger.warn({ port, err: error }, 'load balancers are not told here whether there are endpoints');
+      logger.warn(
+        { port, err: error },
+        "failed to listen on a Service's healthCheckNodePort; load balancer health checks of this node will fail",
+      );
       return undefined;
     }
     this.#doors.set(port, door);

@@ -1,4 +1,4 @@
-/** The links of a machine, as `ip -json address show` tells them. Pure. */
+/** Parses the machine's network interfaces from the output of `ip -json address show`. Pure functions. */
 import { type AddressRange, isInRange, networkOf, rangeText } from '../../../lib/ip-address.ts';
 import { taskBridge } from '../service-table.ts';
 
@@ -13,13 +13,16 @@ export interface LinkNetwork {
   network: AddressRange;
 }
 
-/** Networks whose machines ask each other for addresses. */
+/**
+ * Returns the subnets on which ARP or NDP works: those of broadcast interfaces that are up, except the task
+ * bridge.
+ */
 export function linkNetworks(links: readonly KernelLink[]): LinkNetwork[] {
   return links.flatMap(({ ifname: device = '', flags = [], addr_info: addresses = [] }) => {
     if (!flags.includes('BROADCAST') || !flags.includes('UP') || device === taskBridge) return [];
     return addresses.flatMap(({ local, prefixlen = 32 }) => {
       const network = networkOf(`${local}/${prefixlen}`);
-      // Every link has the same one of these.
+      // Skip the IPv6 link-local subnet, which is the same on every interface.
       const isLinkLocal = /^fe80:/.test(local ?? '');
       return network && network.size > 2n && !isLinkLocal ? [{ device, network }] : [];
     });

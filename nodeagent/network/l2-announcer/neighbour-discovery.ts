@@ -1,22 +1,25 @@
 /**
- * What arping does for IPv4, for IPv6 (RFC 4861). The messages are made and read here; socat has the raw socket that Node.js lacks,
- * and the kernel adds the checksum.
+ * The IPv6 equivalent of arping, using Neighbor Discovery (RFC 4861). This file builds and parses the
+ * messages. socat provides the raw socket that Node.js lacks, and the kernel adds the checksum.
  */
 import { addressText, rangeOfAddress } from '../../../lib/ip-address.ts';
 import { type CommandOutcome, tryCommand } from '../../command.ts';
 
 const types = { solicitation: 135, advertisement: 136 } as const;
-/** Of the option that has the link's address of who asks, and of who is asked for. */
+/** The NDP option types for the source and target link-layer addresses. */
 const options = { source: 1, target: 2 } as const;
-/** Who knows the address by another machine is to forget that. */
+/** The Override flag, which makes neighbors replace their cached link-layer address. */
 const overrides = 0x20;
 const allNodes = 'ff02::1';
 
-/** Tells all on the link, unasked, a second apart. Resolves with why nothing could be said. */
+/**
+ * Sends unsolicited neighbor advertisements to all nodes, one second apart. Returns an error message on
+ * failure.
+ */
 export async function advertise(address: string, device: string, times: number): Promise<string | undefined> {
   const head = [types.advertisement, 0, 0, 0, overrides, 0, 0, 0];
   const input = await message(head, { address, device, option: options.target });
-  if (!input) return `${device} has no address of Ethernet`;
+  if (!input) return `interface ${device} has no Ethernet address`;
   for (let count = 0; count < times; count++) {
     const { exitCode, stderr } = await exchange(input, { to: allNodes, device });
     if (exitCode !== 0) return stderr;
@@ -24,13 +27,16 @@ export async function advertise(address: string, device: string, times: number):
   return undefined;
 }
 
-/** Asks the link. This machine does not hear itself, so it may have the address meanwhile. */
+/**
+ * Returns whether another machine responds to a neighbor solicitation. Multicast loopback is off, so this
+ * works even while this machine holds the address.
+ */
 export async function isAdvertised(address: string, device: string): Promise<boolean> {
   const head = [types.solicitation, 0, 0, 0, 0, 0, 0, 0];
   const input = await message(head, { address, device, option: options.source });
   if (!input) return false;
   const { stdout } = await exchange(input, { to: solicitedGroup(address), device });
-  // All of ICMPv6 that came meanwhile, one message behind the other.
+  // The output is every ICMPv6 message that arrived, concatenated.
   const heard = Buffer.from(stdout, 'latin1');
   const target = bytesOf(address);
   for (let at = heard.indexOf(target, head.length); at >= 0; at = heard.indexOf(target, at + 1))
@@ -54,14 +60,21 @@ const numberOf = (address: string): bigint => rangeOfAddress(address)?.base ?? 0
 const bytesOf = (address: string): Buffer =>
   Buffer.from(numberOf(address).toString(16).padStart(32, '0'), 'hex');
 
-/** Where whoever has the address listens for questions (RFC 4291, 2.7.1). */
+/**
+ * Returns the solicited-node multicast address, on which the address's owner listens (RFC 4291, section
+ * 2.7.1).
+ */
 const solicitedGroup = (address: string): string =>
   addressText(numberOf('ff02::1:ff00:0') | (numberOf(address) & 0xff_ffffn));
 
-/** IPV6_MULTICAST_HOPS, as no other number is believed, and IPV6_MULTICAST_LOOP. */
+/**
+ * Sets IPV6_MULTICAST_HOPS to 255, the only hop limit that NDP accepts, and turns IPV6_MULTICAST_LOOP off.
+ */
 const socketOptions = 'setsockopt-int=41:18:255,setsockopt-int=41:19:0';
 
-/** Sends one message, and listens until the link has been silent for a second, or for two at most. */
+/**
+ * Sends one message and collects responses until none has arrived for a second, or for at most two seconds.
+ */
 async function exchange(
   input: Buffer,
   { to, device }: { to: string; device: string },

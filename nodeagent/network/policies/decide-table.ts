@@ -1,7 +1,7 @@
 /**
- * What the kernel is to know of network policies on a node, for one IP family: for each isolated task the chain of rules that says who may reach it, or
- * whom it may. Pure. Tasks that may the same share a chain, which is called by what it says, and rules that name the same pods share a
- * set of addresses.
+ * Computes the node's nftables table of network policies for one IP family. Each isolated task gets an
+ * ingress or egress chain of rules. Tasks with identical rules share a chain, named by a hash of the rules,
+ * and rules that select the same pods share an address set. Pure functions.
  */
 import { createHash } from 'node:crypto';
 import { blockRanges, merged } from '../../../api/kinds/networking/policies/address-block.ts';
@@ -19,12 +19,15 @@ import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
 import { type FamilyWords, ofFamily, wordsOf } from '../ip-family.ts';
 
 export interface AddressSet {
-  /** Its elements are `10.64.0.5 . 8080`, else addresses alone. */
+  /** Whether the elements are address and port pairs (`10.64.0.5 . 8080`) instead of plain addresses. */
   hasPorts: boolean;
   elements: ReadonlySet<string>;
 }
 
-/** Each by its name; the last two say which chain is for which address. */
+/**
+ * The desired contents of the table. `sets` and `chains` are keyed by name. `ingress` and `egress` map a
+ * task's address to its chain.
+ */
 export interface PolicyTable {
   words: FamilyWords;
   sets: Map<string, AddressSet>;
@@ -33,7 +36,7 @@ export interface PolicyTable {
   egress: Map<string, string>;
 }
 
-/** A task with addresses of both families is there with each of them. */
+/** A task on this node and one of its addresses. A dual-stack task has one entry per address. */
 export interface LocalTask {
   address: string;
   task: Task;
@@ -42,7 +45,7 @@ export interface LocalTask {
 export interface PolicyFacts {
   tasks: readonly LocalTask[];
   policiesIn: (namespace: string) => readonly NetworkPolicy[];
-  /** Of the group, as its sets have them, of both families. */
+  /** Returns the members of a peer group as nftables set elements, for both IP families. */
   elementsOf: (group: PeerGroup) => ReadonlySet<string>;
 }
 
@@ -81,7 +84,10 @@ export function emptyTable(words: FamilyWords): PolicyTable {
 
 const setName = ({ id }: PeerGroup): string => `peers_${id}`;
 
-/** Who finds no rule that lets it return is dropped: it tries again, and a pod that has just started is known by then. */
+/**
+ * Returns a chain's rules: allowed packets return, and the rest are dropped. Dropping makes the client retry,
+ * which succeeds once a newly started pod is in the address sets.
+ */
 function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilyWords): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;
   const allowing = allowances.flatMap(({ peers, ports }: Allowance) =>

@@ -1,8 +1,8 @@
 /**
- * Keeps the kernel's rules in step with the network policies and the tasks of the node. They stay when the agent ends, and while what
- * holds is not known.
+ * Keeps the nftables rules in sync with the network policies and the node's tasks. The rules stay in place
+ * when the agent exits and while the policies are unknown.
  *
- * Invariant: a task's containers start after the rules for its address are in place.
+ * Invariant: a task's containers start only after the rules for its address are installed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Direction, isolationOf } from '../../../api/kinds/networking/policies/isolation.ts';
@@ -25,17 +25,20 @@ interface Addressed extends Partial<Addresses> {
 }
 
 export interface NodePoliciesOptions extends Omit<PolicyDataOptions, 'clock'> {
-  /** Of this node; those with an address of their own count. */
+  /** Returns the tasks on this node. Policies apply only to tasks that have their own IP address. */
   tasks: () => readonly Addressed[];
   nodeAddresses: readonly string[];
-  /** Where these addresses are from: a range for each family. */
+  /** Returns the node's task CIDRs, one per IP family. */
   taskRanges: () => readonly string[];
   clock?: Clock;
 }
 
-/** Changes are put through at once; this often the kernel is asked anyway, in case somebody flushed its rules. */
+/**
+ * The resync interval, which restores the rules if another program flushed them. Policy changes are applied
+ * immediately.
+ */
 const intervalMs = 60_000;
-/** So long the start of a task waits to hear of the policies, before it is tried again later. */
+/** How long a task's start waits for the network policies to load before it fails and is retried. */
 const patienceMs = 5_000;
 
 export class NodePolicies {
@@ -43,14 +46,14 @@ export class NodePolicies {
   readonly #clock: Clock;
   readonly #data: PolicyData;
   readonly #loop: Loop;
-  /** Addresses that tasks are to have when their rules are there. */
+  /** The addresses that tasks will get once their rules are installed. */
   readonly #coming = new WeakMap<Addressed, Addresses>();
   #started: Promise<void> | undefined;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  /** What the kernel has from this agent, for each family; absent: to be made as a whole. */
+  /** The table last installed for each IP family. If there is no entry, the table is rebuilt in full. */
   readonly #tables = new Map<FamilyWords, PolicyTable>();
-  /** There are no policies, and no tables for them. */
+  /** Whether the tables have been removed because there are no policies. */
   #isCleared = false;
   #bridge = '';
 
@@ -68,7 +71,9 @@ export class NodePolicies {
     });
   }
 
-  /** After the tasks of an agent before this one are known: what it has put in would be taken out else. */
+  /**
+   * Starts the sync loop. Call it after the agent has loaded existing tasks, or their rules would be removed.
+   */
   start(): void {
     this.#data.onChange(() => this.#loop.wake());
     this.#loop.start();
@@ -80,14 +85,14 @@ export class NodePolicies {
     await Promise.all([this.#data.stop(), this.#running.catch(() => {})]);
   }
 
-  /** A task has other labels. */
+  /** Triggers a sync, for example after a task's labels have changed. */
   wake(): void {
     this.#loop.wake();
   }
 
   /**
-   * Gives the task these addresses once the rules for them are in place. Where it has them already, there are some. Throws ApiError
-   * ServiceUnavailable when nobody can say what holds.
+   * Installs the rules for these addresses, and then assigns them to the task. A task that already has the
+   * addresses already has rules. Throws ApiError ServiceUnavailable if the policies have not been loaded.
    */
   async protect(record: Addressed, addresses: Addresses): Promise<void> {
     await this.#startData();
@@ -97,7 +102,7 @@ export class NodePolicies {
       if (!this.#data.isKnown)
         throw new ApiError(
           'ServiceUnavailable',
-          'the node has not heard yet which network policies there are',
+          'the node has not yet received the network policies from the API server',
         );
     }
     this.#coming.set(record, addresses);
@@ -107,8 +112,9 @@ export class NodePolicies {
   }
 
   /**
-   * For connections that the agent makes in the name of a client, which the kernel's rules take for its own: what they say of the tasks
-   * of this node. `target` is `10.64.0.5 . 8080`.
+   * Returns whether the policies for this node's tasks allow a connection that the agent proxies for a
+   * client. nftables cannot check it, because it appears to come from the node. `target` has the form
+   * `10.64.0.5 . 8080`.
    */
   isAllowed(client: string, target: string): boolean {
     if (!this.#data.isKnown) return false;
@@ -142,14 +148,17 @@ export class NodePolicies {
 
   async #look(): Promise<void> {
     await this.#startData();
-    // Also where no task is new: connections that the agent makes itself wait for it (isAllowed).
+    // Load the policies even if no task is starting, because connections that the agent proxies depend on
+    // them (see isAllowed).
     if (!this.#data.isKnown) void this.#data.whenKnown();
     for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
     await this.#apply();
     await this.#data.copy();
   }
 
-  /** A pass that begins from now on: who comes while one is under way waits for the next, as do all others who come. */
+  /**
+   * Resolves after a sync that starts after this call. Calls that arrive during a sync share the next one.
+   */
   #apply(): Promise<void> {
     this.#next ??= this.#running
       .catch(() => {})
@@ -172,7 +181,7 @@ export class NodePolicies {
     }
     this.#isCleared = false;
     const tasks = this.#local();
-    // Of a family that no task has addresses of, nothing is to be said.
+    // Skip IP families in which no task has an address.
     const families = new Set([...this.#tables.keys(), ...tasks.map(({ address }) => familyWords(address))]);
     for (const words of families.size === 0 ? [wordsOf[4]] : families)
       await this.#put(
@@ -191,7 +200,8 @@ export class NodePolicies {
   async #put(table: PolicyTable): Promise<void> {
     const { words } = table;
     const before = this.#tables.get(words);
-    // Until it is known that the kernel has it, nobody knows what it has.
+    // Forget the cached table until the update succeeds, because after a failure the kernel's state is
+    // unknown.
     this.#tables.delete(words);
     const changes = before && tableChanges(before, table);
     const isPut =
@@ -218,7 +228,10 @@ async function hasTable({ nft }: FamilyWords): Promise<boolean> {
   return exitCode === 0;
 }
 
-/** Undefined before the first task has a network of its own. */
+/**
+ * Returns an interface's MAC address, or undefined if it does not exist. The task bridge is created with the
+ * first task network.
+ */
 async function macOf(link: string): Promise<string | undefined> {
   const { stdout } = await tryCommand('ip', ['-json', 'link', 'show', link]);
   try {
@@ -228,7 +241,7 @@ async function macOf(link: string): Promise<string | undefined> {
   }
 }
 
-/** Repeatable. */
+/** Removes the network policy tables. Idempotent. */
 export async function removePolicyTables(): Promise<void> {
   for (const family of ['ip', 'ip6', 'bridge'])
     await tryCommand('nft', ['delete', 'table', family, policyTableName]);

@@ -1,6 +1,7 @@
 /**
- * What the node knows of network policies, with a copy on disk: an agent that starts cut off from the API server goes on with the last
- * that was heard. The addresses of the pods that rules name come with the endpoints of services (service-data.ts).
+ * The node's cache of NetworkPolicies. It is also stored on disk, so that an agent that starts while the API
+ * server is unreachable enforces the last known policies. The addresses of the pods that rules select arrive
+ * as EndpointSlices (service-data.ts).
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +20,7 @@ import type { ServiceData } from '../service-data.ts';
 export interface PolicyDataOptions {
   client: Client;
   services: Pick<ServiceData, 'isKnown' | 'slicesOfPeers' | 'onChange'>;
-  /** Where the copy is kept. */
+  /** The directory that holds the on-disk copy of the policies. */
   directory: string;
   logger: Logger;
   clock: Clock;
@@ -30,7 +31,7 @@ export class PolicyData {
   readonly #policies: Informer<NetworkPolicy>;
   readonly #services: PolicyDataOptions['services'];
   readonly #file: string;
-  /** Answers until the first list is there. */
+  /** The policies loaded from disk, used until the informer has synced. */
   #copied: ObjectReader<NetworkPolicy> | undefined;
   #isCopied = true;
 
@@ -53,7 +54,7 @@ export class PolicyData {
     return this.#policies.stop();
   }
 
-  /** Calls `listener` when what holds may be something else. */
+  /** Calls `listener` when the policies or the pods that they select may have changed. */
   onChange(listener: () => void): void {
     this.#policies.onChange(listener);
     this.#services.onChange(listener);
@@ -64,7 +65,10 @@ export class PolicyData {
     await Promise.race([this.#policies.whenSynced(), this.#askWhetherTold()]);
   }
 
-  /** An API server of an earlier build tells no node of policies, as none held then. It may be replaced at any time. */
+  /**
+   * Assumes that there are no policies if the API server forbids listing them, as versions without network
+   * policy support do. The informer keeps trying, because the server may be upgraded at any time.
+   */
   async #askWhetherTold(): Promise<void> {
     try {
       await this.#client.list(NetworkPolicy, { limit: 1 });
@@ -77,7 +81,7 @@ export class PolicyData {
     await this.#policies.whenSynced();
   }
 
-  /** Whether what is not here does not exist. */
+  /** Whether the data is complete, either from the API server or from the on-disk copy. */
   get isKnown(): boolean {
     return this.#services.isKnown && (this.#policies.hasSynced || this.#copied !== undefined);
   }
@@ -90,18 +94,20 @@ export class PolicyData {
     return this.#cache.list(namespace);
   }
 
-  /** `10.64.0.5`, or `10.64.0.5 . 8080` of a group with a port. */
+  /**
+   * Returns a peer group's nftables set elements: `10.64.0.5`, or `10.64.0.5 . 8080` if the group has a port.
+   */
   elementsOf({ id, port }: PeerGroup): Set<string> {
     const all = this.#services.slicesOfPeers(id).flatMap(({ endpoints, ports }) => {
       const suffix = port ? ` . ${ports[0]?.port}` : '';
-      // What is no address would be read as a rule.
+      // Drop values that are not IP addresses, because nft would parse them as rule syntax.
       const known = endpoints.flatMap(({ addresses: [first = ''] }) => (familyOf(first) ? [first] : []));
       return known.map((address) => `${address}${suffix}`);
     });
     return new Set(all);
   }
 
-  /** Repeatable; writes only what is new. */
+  /** Saves the policies to disk if they have changed. */
   async copy(): Promise<void> {
     if (this.#isCopied || !this.#policies.hasSynced) return;
     this.#isCopied = true;

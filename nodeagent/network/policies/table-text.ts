@@ -1,19 +1,19 @@
 /**
- * The table of network policies of an IP family as text for `nft -f -`, which the kernel takes in one transaction. Pure. Packets go through it where
- * they are passed on, with the client's own address and that of the task they are for: what the node itself says to its tasks does not
- * come here.
+ * Renders the network policy table of one IP family for `nft -f -`, which applies it in one transaction. Pure
+ * functions. The table filters in the forward hook, so it sees the real client and task addresses, and does
+ * not see traffic from the node to its own tasks.
  *
- *   forward   answers pass; else who is sent from or to an isolated task goes through its chain, found by its address in one step
- *   may_ID    who returns from it may go on; the others are dropped
+ *   forward   accepts replies; sends other packets from or to an isolated task to its chain, by map lookup
+ *   may_ID    returns for allowed packets and drops the rest
  *
- * Connections are judged as long as they last: one that a new policy forbids gets no further.
+ * Policies also apply to established connections, so a new policy cuts off any that it forbids.
  */
 import { familyWords } from '../ip-family.ts';
 import type { AddressSet, PolicyTable } from './decide-table.ts';
 
 export const policyTableName = 'gantry-policies';
 
-/** As commands of nft name the table. */
+/** Returns the table's family and name, as nft commands expect them. */
 const nameOf = ({ words }: Pick<PolicyTable, 'words'>): string => `${words.nft} ${policyTableName}`;
 
 export function wholeTable(table: PolicyTable): string {
@@ -34,11 +34,12 @@ export function wholeTable(table: PolicyTable): string {
     ]),
     `add chain ${inTable} forward { type filter hook forward priority filter; policy accept; }`,
     ...[
-      // Where bridges hand theirs to netfilter, also what tasks of one bridge find each other's place by, which is no connection.
+      // Accept IPv6 neighbor discovery between tasks. It passes through this chain if bridge netfilter is
+      // enabled, and belongs to no connection.
       ...(words.family === 6 ? [`${findingNeighbours} accept`] : []),
       'ct direction reply accept',
       'ct state related accept',
-      // Nobody is kept from itself, which a service may lead to.
+      // A task may always reach itself, which can happen through a Service.
       `${nft} saddr . ${nft} daddr @selves accept`,
       `${nft} saddr vmap @egress`,
       `${nft} daddr vmap @ingress`,
@@ -48,7 +49,7 @@ export function wholeTable(table: PolicyTable): string {
 
 const findingNeighbours = 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }';
 
-/** Only what is different; empty: nothing. */
+/** Returns the nft commands that change `before` into `after`, or an empty string if they are equal. */
 export function tableChanges(before: PolicyTable, after: PolicyTable): string {
   const inTable = nameOf(after);
   const known = (name: string): ReadonlySet<string> => before.sets.get(name)?.elements ?? new Set();
@@ -88,8 +89,8 @@ export function tableChanges(before: PolicyTable, after: PolicyTable): string {
 }
 
 /**
- * What one task of a node says to another crosses their bridge, where the rules above are not asked. Addressed to the bridge itself, it is
- * passed on like all the rest.
+ * Renders the bridge table. Traffic between tasks on one node would cross their bridge and bypass the policy
+ * rules. This table rewrites its destination MAC to the bridge's, so that it is routed and filtered.
  */
 export function bridgeTable({ mac, taskRanges }: { mac: string; taskRanges: readonly string[] }): string {
   const name = `bridge ${policyTableName}`;
@@ -98,7 +99,7 @@ export function bridgeTable({ mac, taskRanges }: { mac: string; taskRanges: read
     `delete table ${name}`,
     `add table ${name}`,
     `add chain ${name} prerouting { type filter hook prerouting priority -300; policy accept; }`,
-    // With these, tasks find out each other's place on the bridge. Whoever passes them on makes them worthless.
+    // Leave IPv6 neighbor discovery on the bridge, because it stops working when routed.
     ...(taskRanges.some((range) => familyWords(range).family === 6)
       ? [`add rule ${name} prerouting ${findingNeighbours} accept`]
       : []),

@@ -1,17 +1,18 @@
 /**
- * What happens to packets on their way between nodes and out of the cluster, as one nft table for each IP family. Pure: text for `nft -f -`.
- *
- *   leaving   who leaves the cluster goes as the node, since nobody out there knows the way back to a task; tasks see each other
- *             as they are, and who enters the tunnel from elsewhere has its end for an address, so that answers come by it
- *   crossing  connections through the tunnel agree on packets that fit into it
- *   arriving  only nodes of the cluster speak in the tunnel
+ * Renders the nftables table, one per IP family, for traffic between nodes and out of the cluster. Pure
+ * functions that produce input for `nft -f -`. The chains are:
+ * - `leaving` masquerades traffic that leaves the cluster, because outside hosts have no route to tasks.
+ *   Task-to-task traffic is unchanged. Other traffic that enters the VXLAN tunnel is masqueraded, so that
+ *   replies return through it.
+ * - `crossing` clamps the TCP MSS to the tunnel's MTU.
+ * - `arriving` accepts tunnel packets only from nodes of the cluster.
  */
 import { familyWords } from '../ip-family.ts';
 import { tunnelDevices, type Way } from './decide-routes.ts';
 
 export const crossingTableName = 'gantry-nodes';
 
-/** UDP. One of its own: other programs' tunnels have 4789 and 8472. */
+/** The UDP port of the VXLAN tunnel. It avoids 4789 and 8472, which other programs use. */
 export const tunnelPort = 8473;
 
 export function crossingTable(own: string, ways: readonly Way[], others: readonly string[]): string {

@@ -1,8 +1,10 @@
 /**
- * How tasks of other nodes are reached: straight where the node's address is on a link of this machine, and through the tunnel
- * where there is a router between, which knows nothing of addresses of tasks. Pure: what the kernel has in, commands out.
+ * Decides how to route to tasks on other nodes: directly if the node is on a local subnet, and otherwise
+ * through the VXLAN tunnel, because routers do not know task addresses. Pure: takes the kernel's state and
+ * returns commands.
  *
- * Invariant: only routes with the mark of this agent are changed. Where somebody else leads a node's range, that stays.
+ * Invariant: only routes with Gantry's protocol number are changed. Another program's route to a node's CIDR
+ * is left in place.
  */
 
 import { createHash } from 'node:crypto';
@@ -16,20 +18,22 @@ import {
 } from '../../../lib/ip-address.ts';
 import { familyWords, wordsOf } from '../ip-family.ts';
 
-/** As `ip -json route show` tells it, as far as it is read here. */
+/** The fields that Gantry reads from a route in `ip -json route show`. */
 export interface KernelRoute {
-  /** `default`, `10.0.0.0/24` or `10.0.0.1`. */
+  /** The destination: `default`, `10.0.0.0/24` or `10.0.0.1`. */
   dst: string;
   gateway?: string;
-  /** Instead of one gateway. */
+  /** The next hops of a multipath route, which has no single `gateway`. */
   nexthops?: readonly unknown[];
-  /** Only where it leads nowhere: `blackhole`, `unreachable`, … */
+  /** Set only for routes that discard packets: `blackhole`, `unreachable`, … */
   type?: string;
   dev?: string;
   protocol?: string;
 }
 
-/** As `ip -json neighbour show` and `bridge -json fdb show` tell it. */
+/**
+ * The tunnel's neighbor and forwarding entries, from `ip -json neighbour show` and `bridge -json fdb show`.
+ */
 export interface KernelTunnel {
   neighbours: readonly { dst: string; lladdr?: string }[];
   forwarding: readonly { mac: string; dst?: string }[];
@@ -41,15 +45,18 @@ export interface Way extends NodeRange {
 
 export type RouteMode = 'auto' | 'vxlan' | 'none';
 
-/** Each IP family has one, between addresses of that family. */
+/** The name of the VXLAN device for each IP family. */
 export const tunnelDevices: Readonly<Record<Family, string>> = { 4: 'gantry-vxlan', 6: 'gantry-vxlan6' };
 
 export const tunnelOf = (address: string): string => tunnelDevices[familyWords(address).family];
 
-/** In the field `protocol` of a route, which says who made it; nobody else has this one. */
+/** The `protocol` number that marks a route as created by Gantry. */
 export const ownProtocol = '77';
 
-/** `others` and `routes` are of one IP family. Nodes that this machine has no way to at all are left out until it has one. */
+/**
+ * Decides for each other node whether to route directly or through the tunnel. `others` and `routes` must be
+ * of the same IP family. Nodes to which this machine has no route are omitted.
+ */
 export function decideWays(
   others: readonly NodeRange[],
   routes: readonly KernelRoute[],
@@ -70,7 +77,7 @@ export function decideWays(
   });
 }
 
-/** Lines for `ip -batch`. */
+/** Returns the `ip -batch` commands that bring the kernel's routes to the desired state. */
 export function routeChanges(ways: readonly Way[], routes: readonly KernelRoute[]): string[] {
   const present = new Map(
     routes.filter(({ protocol }) => protocol === ownProtocol).map((route) => [route.dst, route]),
@@ -90,7 +97,10 @@ export function routeChanges(ways: readonly Way[], routes: readonly KernelRoute[
   ];
 }
 
-/** Lines for `ip -batch` and `bridge -batch`: which machine has which address in the tunnel, and where it is. */
+/**
+ * Returns the `ip -batch` and `bridge -batch` commands that update the tunnel's neighbor and forwarding
+ * entries for the other nodes.
+ */
 export function tunnelChanges(
   ways: readonly Way[],
   { neighbours, forwarding }: KernelTunnel,
@@ -122,7 +132,7 @@ export function tunnelChanges(
   };
 }
 
-/** Of the tunnel's end on the machine with this address, so that nobody has to ask for it. */
+/** Derives a node's tunnel MAC address from its IP address, so that no ARP or NDP lookup is needed. */
 export function tunnelMac(address: string): string {
   const isIpv6 = familyWords(address).family === 6;
   const bytes = isIpv6

@@ -1,6 +1,7 @@
 /**
- * Keeps, for one IP family, the ways to the tasks of other nodes, and the rules on them, as they have to be. They stay when the agent ends: tasks run
- * on. The kernel drops a route with the link it goes over, and nobody else would make it again.
+ * Maintains the routes to tasks on other nodes, and the related nftables rules, for one IP family. They stay
+ * in place when the agent exits, because tasks keep running. The loop also restores routes that the kernel
+ * dropped when their interface went down.
  */
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -27,20 +28,20 @@ import type { RangeData } from './range-data.ts';
 
 export interface NodeRoutesOptions {
   ranges: Pick<RangeData, 'own' | 'others' | 'isLive' | 'onChange' | 'copy'>;
-  /** The node's own, of the family that this is about. */
+  /** The node's address in the IP family that this instance manages. */
   address: string;
   mode: RouteMode;
   logger: Logger;
   clock: Clock;
 }
 
-/** Changes are put through at once; this often the kernel's routes are looked at anyway. */
+/** How often the kernel's routes are rechecked. Changes to node CIDRs are applied immediately. */
 const intervalMs = 5_000;
-/** And this often the rules are made anew, in case somebody flushed them. */
+/** How often the nftables rules are reinstalled, in case another program flushed them. */
 const rulesIntervalMs = 60_000;
 const settlingMs = 5_000;
 
-/** Of Ethernet, IP, UDP and VXLAN around a packet. */
+/** The per-packet overhead of the Ethernet, IP, UDP and VXLAN headers, by IP family. */
 const tunnelHeaderBytes = { 4: 50, 6: 70 } as const;
 const tunnelId = '77';
 const usualMtu = 1500;
@@ -56,7 +57,7 @@ export class NodeRoutes {
   readonly #settled = new Promise<void>((resolve) => {
     this.#settle = resolve;
   });
-  /** Of the rules that were put in last, and when that was. */
+  /** The text of the most recently installed rules, and the time they were installed. */
   #rules: { text: string; atMs: number } | undefined;
 
   constructor(options: NodeRoutesOptions) {
@@ -66,29 +67,29 @@ export class NodeRoutes {
     this.#loop = new Loop({ name: 'node-routes', step: () => this.#step(), intervalMs, clock, logger });
   }
 
-  /** What tasks of this node have their addresses from; undefined: nobody has said it yet. */
+  /** This node's task CIDR, or undefined if none has been assigned yet. */
   get range(): string | undefined {
     return this.#range;
   }
 
-  /** Whether tasks that leave the cluster go as the node; where that is impossible, each has to see to it itself. */
+  /** Whether the node-wide masquerade rule is installed. If not, each task needs its own rule. */
   get masquerades(): boolean {
     return this.#rules !== undefined;
   }
 
-  /** Why tasks of some other nodes are not reached; undefined: all are, as far as it is up to this node. */
+  /** The reason why routes to some other nodes are missing, or undefined if all are installed. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Calls `listener` when the range or the problem is another. */
+  /** Calls `listener` when `range` or `problem` changes. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Resolves after the first try. */
+  /** Starts the sync loop. Resolves after the first attempt, even if it failed. */
   async start(): Promise<void> {
-    // The loop tries again, and says what is wrong.
+    // Ignore a failure here. The loop retries and logs the error.
     await this.#step().catch(() => {});
     this.#options.ranges.onChange(() => this.#loop.wake());
     this.#loop.start();
@@ -98,7 +99,10 @@ export class NodeRoutes {
     return this.#loop.stop();
   }
 
-  /** Resolves when the range is that on record, or after a while: the API server may be away. */
+  /**
+   * Resolves when the CIDR has been read from the API server, or after a timeout if the API server is
+   * unreachable.
+   */
   async whenSettled(): Promise<void> {
     await Promise.race([this.#settled, sleep(this.#options.clock, settlingMs)]);
   }
@@ -126,7 +130,8 @@ export class NodeRoutes {
   async #apply(own: string): Promise<void> {
     const { ranges, mode } = this.#options;
     const { family, option } = this.#words;
-    // For IPv4 the bridge of the tasks does it; for IPv6 it would cut off a machine that has its own address from a router.
+    // The bridge plugin enables IPv4 forwarding. Enable IPv6 forwarding here, because the plugin's method
+    // would cut off a machine that relies on router advertisements.
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familyWords(address).family === family);
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
@@ -137,7 +142,7 @@ export class NodeRoutes {
     try {
       if (straight.length < ways.length) await this.#ensureTunnel(own, ways);
     } catch (error) {
-      // As on a kernel without VXLAN: the others are reached all the same.
+      // If the tunnel fails, as on a kernel without VXLAN, still install the direct routes.
       await this.#ipBatch(routeChanges(straight, routes));
       throw error;
     }
@@ -163,7 +168,8 @@ export class NodeRoutes {
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],
       mac: tunnelMac(address),
-      // Which the bridge of the tasks has, too: whoever speaks from the machine itself is answered through the tunnel.
+      // Use the same address as the task bridge, so that replies to the node's own traffic return through the
+      // tunnel.
       end: addressText(parseRange(own).base + 1n),
     };
     const [tunnel] = await readTunnel(family);
@@ -188,7 +194,7 @@ export class NodeRoutes {
   }
 }
 
-/** Of the link that has the address: how long its packets may be. */
+/** Returns the MTU of the interface that has the address. */
 export async function linkMtu(address: string): Promise<number | undefined> {
   const links = await readJson<{ mtu?: number }>(
     'ip',
@@ -200,7 +206,9 @@ export async function linkMtu(address: string): Promise<number | undefined> {
   return links.find(({ mtu }) => mtu !== undefined)?.mtu;
 }
 
-/** Takes out all that any agent has made here. Repeatable. */
+/**
+ * Removes the routes, tunnels and nftables tables that any agent created for inter-node traffic. Idempotent.
+ */
 export async function removeNodeRoutes(): Promise<void> {
   for (const { family, nft, option } of Object.values(wordsOf)) {
     await tryCommand('nft', ['delete', 'table', nft, crossingTableName]);
@@ -228,7 +236,7 @@ async function readTunnel(family: Family): Promise<TunnelLink[]> {
 
 async function readJson<T>(tool: string, ...args: string[]): Promise<T[]> {
   const text = await runCommand(tool, ['-json', ...args]);
-  // What a filter leaves out comes as an empty object.
+  // `ip` prints an empty object for each entry that a filter excludes.
   return text.trim() === '' ? [] : (JSON.parse(text) as T[]);
 }
 

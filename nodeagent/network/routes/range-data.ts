@@ -1,6 +1,7 @@
 /**
- * Where the tasks of each node have their addresses, as the controllers record it (api/kinds/nodes/node-ranges.ts), with a copy on
- * disk: a machine that boots while the API server is away has its part and its routes all the same.
+ * The task CIDRs of all nodes, as the controllers record them (api/kinds/nodes/node-ranges.ts). They are
+ * cached on disk, so that a machine that boots while the API server is unreachable still has its CIDR and
+ * routes.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,9 +24,11 @@ export interface RangeDataOptions {
   client: Client;
   /** The node's name. */
   node: string;
-  /** Those of the node, one or one of each IP family, where the controllers do not choose them. */
+  /**
+   * The node's CIDRs from `--task-cidr`, at most one per IP family. Unset if the controllers allocate them.
+   */
   given?: readonly string[] | undefined;
-  /** Where the copy is kept. */
+  /** The directory that holds the on-disk copy of the CIDRs. */
   directory: string;
   logger: Logger;
   clock: Clock;
@@ -49,7 +52,7 @@ export class RangeData {
 
   async start(): Promise<void> {
     this.#copied = await this.#readCopy();
-    // The copy is of another cluster then.
+    // If the API server has no record at all, the on-disk copy is from another cluster, so discard it.
     void this.#record.whenSynced().then(() => {
       if (this.#record.cache.list().length === 0) this.#copied = [];
     });
@@ -65,17 +68,17 @@ export class RangeData {
     void this.#record.whenSynced().then(listener);
   }
 
-  /** Whether it is the record that speaks, and not the copy. */
+  /** Whether the data comes from the API server and not from the on-disk copy. */
   get isLive(): boolean {
     return this.#record.hasSynced;
   }
 
-  /** Of the tasks of this node, one of each IP family that they have addresses of; none: none has been chosen yet. */
+  /** This node's task CIDRs, at most one per IP family. Empty until they are allocated. */
   get own(): readonly string[] {
     return this.#given ?? this.#recorded;
   }
 
-  /** What the others take for a range of this node, where that is none that was given to it. */
+  /** A CIDR that the cluster has recorded for this node but that differs from `--task-cidr`, if any. */
   get mistaken(): string | undefined {
     const { own } = this;
     return this.#recorded.find((range) => !own.includes(range));
@@ -85,7 +88,10 @@ export class RangeData {
     return this.#all.flatMap(({ node, range }) => (node === this.#node ? [range] : []));
   }
 
-  /** Of the other nodes, of all families; without those that a range given to this one overlaps: its own tasks are there. */
+  /**
+   * The CIDRs of the other nodes, in all IP families. CIDRs that overlap this node's are excluded, because
+   * local tasks use those addresses.
+   */
   get others(): NodeRange[] {
     const own = this.own.flatMap((range) => rangeOrNone(range) ?? []);
     return this.#all.filter(
@@ -93,7 +99,7 @@ export class RangeData {
     );
   }
 
-  /** Repeatable; writes only what is new. */
+  /** Saves the CIDRs to disk if they have changed. */
   async copy(): Promise<void> {
     const all = this.#all;
     if (isDeepStrictEqual(all, this.#copied)) return;
@@ -101,7 +107,10 @@ export class RangeData {
     this.#copied = all;
   }
 
-  /** A record that is gone is about to be made again. */
+  /**
+   * The CIDRs of all nodes. Falls back to the on-disk copy if the ConfigMap is missing, because the
+   * controllers recreate it.
+   */
   get #all(): NodeRange[] {
     const [record] = this.#record.cache.list();
     return record ? readNodeRanges(record.data) : this.#copied;

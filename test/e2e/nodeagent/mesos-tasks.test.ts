@@ -85,7 +85,7 @@ describe('tasks of Mesos', () => {
     expect(statusOf(await agent.over('missing'))).toMatchObject({
       state: 'TASK_FAILED',
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
-      message: `cannot fetch ${address}/nothing: the server says 404 Not Found`,
+      message: `cannot fetch ${address}/nothing: the server responded with 404 Not Found`,
     });
     await agent.delete('missing');
   });

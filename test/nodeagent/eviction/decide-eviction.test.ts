@@ -179,7 +179,7 @@ describe('thresholds', () => {
   it.each([
     ['no signal of ours', { hard: 'cpu.available<5%' }, /eviction-hard: "cpu\.available<5%"/],
     ['no amount', { hard: 'memory.available<much' }, /eviction-hard/],
-    ['a soft one without grace', { soft: 'memory.available<1Gi' }, /eviction-soft-grace-period must say/],
+    ['a soft one without grace', { soft: 'memory.available<1Gi' }, /eviction-soft-grace-period must specify/],
     ['a grace that is no time', { softGrace: 'memory.available=soon' }, /eviction-soft-grace-period/],
   ])('with %s are refused', (_what, flags, message) => {
     expect(() => parseThresholds({ ...nothing, ...flags })).toThrow(message);

@@ -39,7 +39,7 @@ describe('a call of an executor', () => {
     [{ type: 'UPDATE' }, /'update'/],
     [{ type: 'UPDATE', update: { status: { ...status, uuid: 'AAAA' } } }, /16 bytes/],
     [{ type: 'UPDATE', update: { status: { ...status, source: 'SOURCE_MASTER' } } }, /SOURCE_EXECUTOR/],
-    [{ type: 'UPDATE', update: { status: { ...status, state: 'TASK_STAGING' } } }, /for the agent/],
+    [{ type: 'UPDATE', update: { status: { ...status, state: 'TASK_STAGING' } } }, /only the agent reports/],
     [{ type: 'UPDATE', update: { status: { ...status, data: 'A'.repeat(600_000) } } }, /at most/],
     [{ type: 'MESSAGE' }, /'message'/],
     [{ type: 'LAUNCH' }, /Unknown/],

@@ -120,7 +120,7 @@ describe('files for a task', () => {
   });
 
   it.each([
-    ['missing', /^cannot fetch http:.*\/missing: the server says 404/],
+    ['missing', /^cannot fetch http:.*\/missing: the server responded with 404/],
     ['cut', /^cannot fetch http:/],
   ])('that cannot be had whole are not there at all: %s', async (name, message) => {
     await expect(run(`http://${address}/${name}`)).rejects.toThrow(message);
@@ -159,7 +159,7 @@ describe('files for a task', () => {
 
   it.each([
     [['hdfs://names/a'], 'cannot fetch hdfs://names/a: only http://, https:// and absolute paths'],
-    [['--output=../a', '/etc/a'], 'say a path below the working directory'],
+    [['--output=../a', '/etc/a'], 'must be a relative path inside the working directory'],
     [['--rename', '/a'], 'unknown option --rename'],
   ])('are refused in plain words: %j', (words, message) => {
     expect(() => fileWishes(words)).toThrow(message);
