@@ -1,6 +1,7 @@
 /**
- * `gantry upgrade`: brings a build to all machines of a cluster, server by server and node by node. Tasks run on. It stops at the
- * first machine that goes back to the build before; run again, it goes on with those that are left.
+ * Implements `gantry upgrade`, which rolls out a build to all machines, servers first, while tasks keep
+ * running. It stops at the first machine that rolls back. Running it again continues with the remaining
+ * machines.
  */
 
 import { createReadStream } from 'node:fs';
@@ -26,36 +27,39 @@ import { upgradeMachine } from './upgrade-machine.ts';
 import { type UpgradeOrder, upgradeOrder } from './upgrade-order.ts';
 
 export interface UpgradeFlags extends DirectoryFlags {
-  /** A directory or an archive; default: the build of the command. */
+  /** The build to upgrade to, as a directory or an archive. Defaults to the build of this command. */
   to?: string;
-  /** Nodes, not servers. */
+  /** The number of nodes to upgrade concurrently. Servers are always upgraded one at a time. */
   atOnce: string;
 }
 
 export interface UpgradeContext {
   client: Client;
   ask: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
-  /** Of this machine, which may be a server without a node. */
+  /** The directories of the local machine, which may be a server without a node agent. */
   home: MachineHome;
-  /** The build that this command is of. */
+  /** The directory of the build that this command runs from. */
   own: string;
   output: Output;
   clock: Clock;
 }
 
 const pollMs = 500;
-/** Longer than a machine tries (upgrade-machine.ts), and goes back. */
+/**
+ * How long to wait for a machine's result. It exceeds the time that a machine needs to try the build and roll
+ * back (upgrade-machine.ts).
+ */
 const patienceMs = 180_000;
 
 export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContext): Promise<number> {
   const { output, own } = context;
   const atOnce = Number(flags.atOnce);
   if (!Number.isInteger(atOnce) || atOnce < 1)
-    throw new ApiError('BadRequest', `--at-once must be a whole number from 1 on, not ${flags.atOnce}`);
+    throw new ApiError('BadRequest', `--at-once must be a whole number of at least 1, not ${flags.atOnce}`);
   return withRelease(flags.to ?? own, output, async (release) => {
     const order = await orderFor(release.version, context);
     for (const { metadata } of order.lost)
-      output.err(`Warning: node ${metadata.name} does not answer, and keeps its build\n`);
+      output.err(`Warning: node ${metadata.name} is not Ready, so it will not be upgraded\n`);
     const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
     try {
       const archive = join(scratch, 'release.tar.gz');
@@ -70,7 +74,7 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     output.out(
       left === 0
         ? `all machines run ${release.version}\n`
-        : `${left} of the machines keep the build that they have\n`,
+        : `${left} of the machines ${left === 1 ? 'was' : 'were'} not upgraded\n`,
     );
     return left === 0 ? 0 : 1;
   });
@@ -97,7 +101,9 @@ async function bringTo(order: UpgradeOrder, delivery: Delivery, context: Upgrade
   const machine = await readMachine(home).catch(() => undefined);
   for (const address of [...order.apart]) {
     if (machine?.address !== address) {
-      output.err(`Warning: server ${address} runs no tasks: run 'gantry upgrade' there, too\n`);
+      output.err(
+        `Warning: server ${address} has no node agent, so it cannot be upgraded remotely; run 'gantry upgrade' on that server too\n`,
+      );
       continue;
     }
     const { version } = delivery.release;
@@ -107,7 +113,7 @@ async function bringTo(order: UpgradeOrder, delivery: Delivery, context: Upgrade
     order.apart.splice(order.apart.indexOf(address), 1);
   }
   for (const node of order.servers) await upgradeNode(node, delivery, context);
-  // One by one until the first has shown that it works.
+  // Upgrade the first node alone, as a canary.
   const [first, ...others] = order.others;
   if (first) await upgradeNode(first, delivery, context);
   const slots = new InFlightLimit(delivery.atOnce);
@@ -125,7 +131,10 @@ async function bringTo(order: UpgradeOrder, delivery: Delivery, context: Upgrade
   if (failure !== undefined) throw failure;
 }
 
-/** Throws ApiError Conflict when the machine has gone back. */
+/**
+ * Uploads the release to a node and waits for the result. Throws ApiError Conflict if the machine rolled
+ * back.
+ */
 async function upgradeNode(
   node: Node,
   { release: { version }, archive, size }: Delivery,
@@ -143,12 +152,12 @@ async function upgradeNode(
     if (clock.monotonicMs() > untilMs)
       throw new ApiError(
         'Timeout',
-        `node ${node.metadata.name} does not say how it went: look at it before you go on`,
+        `node ${node.metadata.name} did not report the result of its upgrade; check the node before you continue`,
       );
   }
 }
 
-/** Undefined while its agent is started anew. */
+/** Returns the node's latest upgrade result, or undefined while its agent is restarting. */
 async function outcomeOn(node: Node, ask: UpgradeContext['ask']): Promise<ReleaseOutcome | undefined> {
   try {
     const answer = await ask(node, { method: 'GET', path: '/release' });
@@ -160,6 +169,7 @@ async function outcomeOn(node: Node, ask: UpgradeContext['ask']): Promise<Releas
 }
 
 function report(name: string, { version, state, message = '' }: ReleaseOutcome, output: Output): void {
-  if (state !== 'runs') throw new ApiError('Conflict', `${name} went back to the build before: ${message}`);
+  if (state !== 'runs')
+    throw new ApiError('Conflict', `${name} rolled back to the previous build: ${message}`);
   output.out(`${name} runs ${version}\n`);
 }

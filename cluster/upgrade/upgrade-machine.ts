@@ -1,8 +1,9 @@
 /**
- * Has all processes of this machine run from another build. When one does not get well, all go back to the build before.
+ * Switches all components of this machine to another build, and rolls them all back if any does not become
+ * healthy.
  *
- *   machine.json names the build ──▶ the supervisor starts its processes from there ──▶ well: it is replaced, too
- *                                                                                  └─▶ not well: the build before
+ *   set the build in machine.json ──▶ supervisor restarts components ──▶ healthy: replace the supervisor too
+ *                                                                    └─▶ unhealthy: roll back
  */
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -26,17 +27,17 @@ import { readParts } from '../supervisor.ts';
 import { versionOf } from './release.ts';
 
 const timeoutMs = 60_000;
-/** So long all processes have to run without one being started again. */
+/** All components must run this long without a restart for the upgrade to count as successful. */
 const steadyMs = 3_000;
 
 export interface Upgrade {
   home: MachineHome;
-  /** The build: a directory named after its version. */
+  /** The directory of the new build, which is named after its version. */
   release: string;
   clock: Clock;
 }
 
-/** Writes down how it went, too. */
+/** Upgrades this machine, and records the result in a file that the node agent serves. */
 export async function upgradeMachine({ home, release, clock }: Upgrade): Promise<ReleaseOutcome> {
   const version = basename(release);
   const tell = async (outcome: Omit<ReleaseOutcome, 'version'>): Promise<ReleaseOutcome> => {
@@ -45,7 +46,10 @@ export async function upgradeMachine({ home, release, clock }: Upgrade): Promise
   };
   const machine = await readMachine(home);
   if (!machine)
-    throw new ApiError('NotFound', `${home.recordFile} is not there: this machine is in no cluster`);
+    throw new ApiError(
+      'NotFound',
+      `this machine is not part of a cluster: ${home.recordFile} does not exist`,
+    );
   await tell({ state: 'trying' });
   try {
     await versionOf(release);
@@ -67,7 +71,7 @@ async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void>
   await writeJson(home.recordFile, machine);
   const { supervisor } = await readParts(home);
   if (!supervisor || !signal(supervisor, 'SIGHUP'))
-    throw new ApiError('ServiceUnavailable', 'nobody looks after the processes of this machine');
+    throw new ApiError('ServiceUnavailable', 'the supervisor of this machine is not running');
 }
 
 interface Expected {
@@ -76,7 +80,10 @@ interface Expected {
   clock: Clock;
 }
 
-/** Throws PartFailure, naming what does not run. */
+/**
+ * Waits until all components run the new build without restarting. Throws ComponentFailure, which names the
+ * failing component.
+ */
 async function waitUntilWell(home: MachineHome, { machine, version, clock }: Expected): Promise<void> {
   const config = await loadClusterConfig([kubeconfigIn(home, machine.server ? 'admin' : 'node')]);
   const { servers: _others, ...own } = config;
@@ -100,7 +107,7 @@ async function waitUntilWell(home: MachineHome, { machine, version, clock }: Exp
   }
 }
 
-/** One that does not answer as this build yet. */
+/** Returns the name of a component that does not yet report the new build, or undefined if there is none. */
 async function outdatedPart(
   client: Client,
   machine: MachineRecord,
@@ -117,7 +124,7 @@ async function outdatedPart(
   return isWell ? undefined : `node-${machine.name}`;
 }
 
-/** The build before stays, to go back to. */
+/** Deletes all releases except those in `kept`: the new one, and the previous one for rollback. */
 async function removeOthers(home: MachineHome, kept: readonly (string | undefined)[]): Promise<void> {
   const directory = releasesIn(home.data);
   for (const name of await readdir(directory)) {

@@ -1,4 +1,4 @@
-/** Which machines get a build, and in which order: servers first, one by one. Pure. */
+/** Determines which machines to upgrade, and in which order: servers first, one at a time. Pure functions. */
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -6,15 +6,18 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 export interface UpgradeOrder {
   servers: Node[];
   others: Node[];
-  /** Run it already. */
+  /** Nodes that already run the target build. */
   done: Node[];
-  /** Do not answer. */
+  /** Nodes that are not Ready, and are therefore skipped. */
   lost: Node[];
-  /** Servers without a node, which nobody can reach from here. */
+  /** The addresses of servers without a node agent, which cannot be upgraded remotely. */
   apart: string[];
 }
 
-/** `servers`: their addresses. Throws ApiError BadRequest for a step over more than one minor version. */
+/**
+ * Groups the machines for an upgrade to `version`. `servers` lists the servers' addresses. Throws ApiError
+ * BadRequest if a node would skip a minor version.
+ */
 export function upgradeOrder(
   nodes: readonly Node[],
   { servers, version }: { servers: readonly string[]; version: string },
@@ -42,7 +45,7 @@ function refuseWideStep(node: Node, version: string): void {
   if (major === wantedMajor && Math.abs(minor - wantedMinor) <= 1) return;
   throw new ApiError(
     'BadRequest',
-    `node ${node.metadata.name} runs ${runs}: go to ${version} in steps of one minor version, since both run side by side for a while`,
+    `node ${node.metadata.name} runs ${runs}: upgrade to ${version} one minor version at a time, because both versions run side by side during the upgrade`,
   );
 }
 

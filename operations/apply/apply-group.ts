@@ -14,7 +14,8 @@ export async function applyManifestObjects(
 ): Promise<Applied[]> {
   try {
     const [first] = group;
-    // A definition of the same manifests brought it a moment ago.
+    // The kind comes from a CustomResourceDefinition that this command has just applied, so wait until it is
+    // served.
     if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
       await untilServed(client, first.resource, clock);
     return await applyTogether(client, group, settings);
@@ -23,7 +24,7 @@ export async function applyManifestObjects(
   }
 }
 
-/** Told at the place of the object it is about. */
+/** Adds the manifest file and line of the affected object to an error. */
 function placed(error: unknown, group: readonly WantedObject[]): unknown {
   const { kind, name } = asApiError(error).details;
   const isMeant = ({ resource, object }: WantedObject): boolean =>

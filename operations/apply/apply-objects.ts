@@ -1,6 +1,6 @@
 /**
- * What `apply` does to the cluster: creates what is not there, and merges what is, by a three-way patch or, where asked
- * or needed, on the server.
+ * The core of `gantry apply`: creates missing objects and updates existing ones, with a three-way merge patch
+ * or, if requested or required, with server-side apply.
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
@@ -24,34 +24,37 @@ import {
   withLastApplied,
 } from './three-way-merge.ts';
 
-/** kubectl's own, so that both tools are one manager to the server. */
+/** The same field manager name as kubectl, so that the API server treats both tools as one manager. */
 export const applyManager = clientSideManager;
 const maxTries = 5;
 
 export interface Applied {
   verb: 'created' | 'configured' | 'unchanged';
-  /** As it was. */
+  /** The live object before the apply. */
   before?: AnyObject;
   object: AnyObject;
   warning?: string;
 }
 
-/** What is to be done about one object: nothing when there is no `write`. */
+/** The planned action for one object. Without `write`, the object is unchanged. */
 interface Step extends Applied {
   write?: Extract<Write, { verb: 'create' | 'patch' }>;
-  /** Who is to have what client-side apply has set before. */
+  /** The server-side field manager that takes over the fields previously set by client-side apply. */
   successor?: string;
 }
 
 export interface ApplySettings {
   parameters: WriteParameters;
-  /** Say what would be done, without asking the server to do it. */
+  /** Client-side dry run: report the actions without sending any write. */
   pretend: boolean;
-  /** On the server, also what would not need it. */
+  /** If set, use server-side apply for all objects, not only for those that require it. */
   serverSide?: ServerSide;
 }
 
-/** All of them or none; starts over when somebody else created or deleted one in between. */
+/**
+ * Applies the objects atomically. Retries if another client created, changed or deleted one of them
+ * concurrently.
+ */
 export async function applyTogether(
   client: Client,
   group: readonly WantedObject[],
@@ -71,9 +74,7 @@ export async function applyTogether(
 async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSide): Promise<Step> {
   const { resource, object } = wanted;
   if (!object.metadata.name)
-    throw new UsageError(
-      'apply needs metadata.name; objects with generateName are made with `gantry create`',
-    );
+    throw new UsageError('apply requires metadata.name; use `gantry create` for objects with generateName');
   const modified = withLastApplied(object);
   const live = await client.get(resource, object.metadata).catch((error: unknown) => {
     if (hasReason(error, 'NotFound')) return undefined;
@@ -98,7 +99,7 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
     write: { verb: 'patch', resource, key: object.metadata, patch: { type: 'merge', body } },
     ...(known
       ? spared
-      : { warning: 'was not made with apply; from now on fields that the manifest drops are deleted' }),
+      : { warning: 'was not created with apply; from now on, fields removed from the manifest are deleted' }),
   };
 }
 

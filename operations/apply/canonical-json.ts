@@ -1,14 +1,14 @@
-/** JSON whose text depends on its content alone: keys sorted, as Go's encoder (kubectl) writes maps. */
+/** Serializes JSON deterministically, with keys sorted as Go's encoder (and thus kubectl) sorts map keys. */
 import { isJsonObject } from '../../lib/json.ts';
 
 export type Json = Record<string, unknown>;
 
-/** Key order means nothing. */
+/** Returns whether two values are equal as JSON, ignoring key order. */
 export function sameJson(left: unknown, right: unknown): boolean {
   return left === right || canonicalJson(left) === canonicalJson(right);
 }
 
-/** On one line, escaped as Go's encoder does it: kubectl's text, byte for byte. */
+/** Returns single-line JSON with Go's escaping, byte-for-byte identical to kubectl's output. */
 export function canonicalJson(value: unknown): string {
   return (JSON.stringify(sorted(value)) ?? '').replace(
     /[<>&\u2028\u2029]/g,
@@ -16,7 +16,7 @@ export function canonicalJson(value: unknown): string {
   );
 }
 
-/** The same value, the keys of every object in order. */
+/** Returns a deep copy with the keys of every object sorted. */
 export function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
   if (!isJsonObject(value)) return value;
@@ -25,7 +25,7 @@ export function sorted(value: unknown): unknown {
   return result;
 }
 
-/** Also for a key called `__proto__`. */
+/** Sets an own property. Unlike assignment, this is safe for the key `__proto__`. */
 export function setValue(map: Json, key: string, value: unknown): void {
   Object.defineProperty(map, key, { value, enumerable: true, configurable: true, writable: true });
 }

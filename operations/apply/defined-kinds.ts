@@ -1,4 +1,7 @@
-/** Kinds that the manifests at hand define themselves: their objects can be applied by the same command. */
+/**
+ * Resolves kinds that CustomResourceDefinitions in the same manifests define, so that one command can apply a
+ * definition and its objects.
+ */
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -11,7 +14,10 @@ import type { Manifest } from './manifest.ts';
 const pollMs = 50;
 const patienceMs = 10_000;
 
-/** The resource of an object's apiVersion and kind, from the definitions among the manifests. */
+/**
+ * Returns the API resource for an apiVersion and kind, if a CustomResourceDefinition in the manifests defines
+ * it.
+ */
 export function definedKind(
   manifests: readonly Manifest[],
   apiVersion: string,
@@ -43,7 +49,7 @@ function resourcesOf(object: { kind: string; spec?: unknown }): ApiResource[] {
   }));
 }
 
-/** Resolves when the server has the kind. Throws ApiError Timeout. */
+/** Waits until the API server serves the resource. Throws ApiError Timeout. */
 export async function untilServed(client: Client, resource: ApiResource, clock: Clock): Promise<void> {
   const giveUpMs = clock.monotonicMs() + patienceMs;
   while (!(await isServed(client, resource))) {

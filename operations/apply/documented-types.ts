@@ -1,4 +1,7 @@
-/** The types of a kind's fields: from the server's documentation, or from a definition among the manifests. */
+/**
+ * Looks up the types of a kind's fields, in the server's OpenAPI schema or in a CustomResourceDefinition in
+ * the manifests.
+ */
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -8,7 +11,7 @@ import { type OpenApiSchema, SchemaReader } from '../objects/openapi-schema.ts';
 import type { Manifest } from './manifest.ts';
 import type { FieldType } from './meant-texts.ts';
 
-/** Asks for each API version once. */
+/** Caches the schemas, so that each API version is fetched only once. */
 export class DocumentedTypes {
   readonly #client: Client;
   readonly #manifests: readonly Manifest[];
@@ -19,7 +22,7 @@ export class DocumentedTypes {
     this.#manifests = manifests;
   }
 
-  /** Undefined for a kind that nobody documents. */
+  /** Returns the field types of a resource, or undefined if it has no schema. */
   async of(resource: ApiResource): Promise<FieldType | undefined> {
     const defined = this.#definedSchema(resource);
     if (defined) return typeOf(new SchemaReader({}), defined);

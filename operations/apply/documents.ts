@@ -1,8 +1,8 @@
 /**
- * Text to YAML documents, as kubectl finds them in it: parted by `---`, or JSON values one after another, each with or
- * without a byte order mark.
+ * Splits text into YAML documents as kubectl does: separated by `---`, or as concatenated JSON values, each
+ * with an optional byte order mark.
  *
- * Invariant: a document that comes out has no error, no endless depth, and no value that JSON does not have.
+ * Invariant: a returned document has no syntax errors, has bounded depth, and contains only JSON values.
  */
 import {
   type Document,
@@ -31,14 +31,14 @@ const maxAliasCount = 100;
 export interface SourceDocument {
   document: Document.Parsed;
   source: SourceText;
-  /** It has words without quotes that may be meant as text. */
+  /** Whether the document has unquoted scalars, such as `no`, that may be intended as strings. */
   hasDoubts: boolean;
 }
 
-/** Empty ones are left out. Throws ApiError BadRequest for the first thing that is wrong. */
+/** Parses all documents, skipping empty ones. Throws ApiError BadRequest for the first error. */
 export function readDocuments(bytes: Uint8Array, file: string): SourceDocument[] {
   if (bytes.length > maxBytes) throw new ApiError('BadRequest', `${file}: larger than ${maxBytes >> 20} MiB`);
-  // Lines of old Macs end with a carriage return alone.
+  // Classic Mac OS files end lines with a bare carriage return.
   const whole = new SourceText(file, decoded(bytes, file).replace(/\r(?!\n)/g, '\n'));
   return partsOf(whole).flatMap((source) =>
     parsed(source).flatMap((document) => {
@@ -59,7 +59,10 @@ function decoded(bytes: Uint8Array, file: string): string {
   }
 }
 
-/** One, unless a document is in braces and more follow without a `---`. */
+/**
+ * Splits concatenated JSON values that have no `---` between them. Any other text is returned as a single
+ * piece.
+ */
 function partsOf(source: SourceText): SourceText[] {
   if (!/[}\]]\s*[{[]/.test(source.text)) return [source];
   const starts = [0, ...secondValues(source.text)];
@@ -68,7 +71,7 @@ function partsOf(source: SourceText): SourceText[] {
 
 const [documentStart, scalarStart, flowError] = ['\u0002', '\u001f', '\u0018'];
 
-/** Where a bracket opens a value after another value that was the whole document. */
+/** Yields the offset of each top-level bracketed value that directly follows another one. */
 function* secondValues(text: string): Generator<number> {
   let at = 0;
   let depth = 0;
@@ -91,30 +94,34 @@ function* secondValues(text: string): Generator<number> {
 
 function parsed({ text, file }: SourceText): Document.Parsed[] {
   try {
-    // A byte order mark in the middle comes from files that were put together. As an empty line it changes no place.
+    // Concatenated files can have a byte order mark in the middle. Replacing it with a newline keeps all
+    // offsets unchanged.
     const documents = parseAllDocuments(text.replace(/^\uFEFF/gm, '\n'), {
       ...kubernetesYaml,
-      // The parser would compare each key with all before it.
+      // The parser's duplicate key check is quadratic, so `requireUniqueKeys` does it instead.
       uniqueKeys: false,
       prettyErrors: false,
       logLevel: 'silent',
     });
     return Array.isArray(documents) ? documents : [];
   } catch (error) {
-    // The parser recurses: thousands of open brackets end in a full stack.
+    // The parser is recursive, so thousands of open brackets overflow the stack.
     if (error instanceof RangeError) throw new ApiError('BadRequest', `${file}: nested too deeply`);
     throw error;
   }
 }
 
 function yamlMessage({ code, message }: YAMLError): string {
-  if (code === 'MULTILINE_IMPLICIT_KEY') return 'want KEY: VALUE';
+  if (code === 'MULTILINE_IMPLICIT_KEY') return 'expected KEY: VALUE';
   if (code === 'RESOURCE_EXHAUSTION') return 'nested too deeply';
-  if (code === 'NON_STRING_KEY') return 'a key must be text';
+  if (code === 'NON_STRING_KEY') return 'a key must be a string';
   return message;
 }
 
-/** Refuses what only the tree knows the place of. Gives whether there are words that may be meant as text. */
+/**
+ * Validates the syntax tree, where errors still have source positions. Returns whether it has unquoted
+ * scalars that may be intended as strings.
+ */
 function checkTree(document: Document.Parsed, source: SourceText): boolean {
   let hasDoubts = false;
   visit(document, {
@@ -124,11 +131,11 @@ function checkTree(document: Document.Parsed, source: SourceText): boolean {
     },
     Pair: (_key, { key }) => {
       if (isNode(key) && !isScalar(key) && !isAlias(key))
-        throw errorAt(placeOf(key, source), 'a key must be text');
+        throw errorAt(placeOf(key, source), 'a key must be a string');
     },
     Alias: (_key, node) => {
       if (!node.resolve(document))
-        throw errorAt(placeOf(node, source), `there is no anchor &${node.source} before this`);
+        throw errorAt(placeOf(node, source), `anchor &${node.source} is not defined before this alias`);
     },
     Scalar: (_key, node) => {
       if (typeof node.value === 'number' && !Number.isFinite(node.value))
@@ -143,21 +150,21 @@ function requireUniqueKeys({ items }: YAMLMap, source: SourceText): void {
   const known = new Set<unknown>();
   for (const { key } of items) {
     if (!isScalar(key) || key.value === '<<') continue;
-    if (known.has(key.value)) throw errorAt(placeOf(key, source), 'this key is given twice');
+    if (known.has(key.value)) throw errorAt(placeOf(key, source), 'duplicate key');
     known.add(key.value);
   }
 }
 
-/** Plain JSON; no alias, date or cycle is left. */
+/** Converts a document to a plain JSON value, without aliases, dates or cycles. */
 export function plainValue({ document, source }: Pick<SourceDocument, 'document' | 'source'>): unknown {
   try {
-    // Through JSON text: what is shared by aliases is written out, and a cycle is found.
+    // A round trip through JSON text expands aliases and detects cycles.
     return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount })));
   } catch (error) {
     const place = document.contents ? placeOf(document.contents, source) : source.placeAt(0);
     const message =
       error instanceof ReferenceError
-        ? `its aliases repeat too much (more than ${maxAliasCount} times)`
+        ? `aliases are expanded too often (more than ${maxAliasCount} times)`
         : 'an alias contains itself, or it is nested too deeply';
     throw errorAt(place, message);
   }

@@ -1,6 +1,6 @@
 /**
- * From manifests to objects of this server: kinds looked up, namespaces filled in. Everything is looked
- * up before the first write, so a typo in the last document stops the command before it did half.
+ * Resolves manifests to API objects by looking up their kinds and filling in namespaces. All lookups happen
+ * before the first write, so a typo in the last document cannot leave a partial apply.
  */
 
 import { ApiError, asApiError, type Cause } from '../../api/meta/api-error.ts';
@@ -18,7 +18,7 @@ import { errorAt } from './source-text.ts';
 export interface WantedObject {
   manifest: Manifest;
   resource: ApiResource;
-  /** With its namespace; `metadata.name` may be absent when there is a generateName. */
+  /** The object with its namespace filled in. `metadata.name` may be unset if it has a generateName. */
   object: AnyObject;
 }
 
@@ -27,7 +27,7 @@ interface NamespaceOption {
   namespace?: string;
 }
 
-/** Throws the first problem, told at its place. */
+/** Resolves all manifests. Throws on the first error, with its file and line. */
 export async function wantedObjects(
   manifests: readonly Manifest[],
   access: ClusterAccess,
@@ -44,7 +44,10 @@ export async function wantedObjects(
   return wanted;
 }
 
-/** What the server has; else what a definition in the same manifests will bring. */
+/**
+ * Returns the manifest's API resource from discovery, or else from a CustomResourceDefinition in the same
+ * manifests.
+ */
 async function resourceOf(
   { object: { apiVersion, kind }, place }: Manifest,
   manifests: readonly Manifest[],
@@ -100,18 +103,18 @@ function nameOfWanted({ resource, object }: WantedObject): string {
   return object.metadata.name ? shownName(resource, object.metadata.name) : shownType(resource);
 }
 
-/** What the server found wrong with an object, told where the manifest says it. */
+/** Rewrites an API server error so that it points to the relevant lines of the manifest. */
 export function placedError(error: unknown, wanted: WantedObject): unknown {
   if (!(error instanceof ApiError)) return error;
   const { manifest } = wanted;
-  // Any other refusal has fields in the way of a rule, and its message says which.
+  // For other reasons, such as a policy denial, the error's own message already names the fields.
   const isAboutFields = error.reason === 'Invalid' || error.reason === 'BadRequest';
   const causes = isAboutFields ? (error.details.causes ?? []).filter(({ field }) => field !== '') : [];
   const name = nameOfWanted(wanted);
   if (causes.length === 0) {
     const { file, line } = manifest.place('metadata.name');
     const isOthers = error.details.causes?.some(({ reason }) => reason === 'FieldManagerConflict');
-    const hint = isOthers ? '\nWith --force-conflicts, apply takes these fields over.' : '';
+    const hint = isOthers ? '\nUse --force-conflicts to take ownership of these fields.' : '';
     return new ApiError(error.reason, `${name} (${file}:${line}): ${error.message}${hint}`, {}, error);
   }
   const told = causes.map(

@@ -1,6 +1,6 @@
 /**
- * Manifests: YAML or JSON text to objects that know where they were written, so that every later error,
- * also one the server finds, is told with file, line and column. Lists of all kinds are taken apart.
+ * Parses YAML or JSON into objects that remember their source position, so that later errors, including those
+ * from the API server, can show file, line and column. Lists are flattened into their items.
  */
 import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar } from 'yaml';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -9,18 +9,23 @@ import { type SourceDocument as Origin, placeOf, plainValue, readDocuments } fro
 import { metadataFields, withTexts } from './meant-texts.ts';
 import { errorAt, type Place } from './source-text.ts';
 
-/** One object and where it stands. */
+/** One object of a manifest file, with its source position. */
 export interface Manifest {
   object: AnyObject;
-  /** It has words without quotes that may be meant as text, such as `no`. */
+  /** Whether the manifest has unquoted scalars, such as `no`, that may be intended as strings. */
   hasDoubts: boolean;
-  /** Line and column of a field (`spec.template.spec.containers[0].image`), or of the deepest part of it that is there. */
+  /**
+   * Returns the position of a field (`spec.template.spec.containers[0].image`), or of its nearest ancestor
+   * that exists.
+   */
   place(field: string): Place;
-  /** A value as it was written, if that was without quotes. */
+  /** Returns the source text of an unquoted scalar, or undefined for any other value. */
   written(path: readonly string[]): string | undefined;
 }
 
-/** Throws ApiError BadRequest for the first thing that is wrong. `file` is only used to name it. */
+/**
+ * Parses a manifest file. `file` is used only in messages. Throws ApiError BadRequest for the first error.
+ */
 export function parseManifests(bytes: Uint8Array, file: string): Manifest[] {
   return readDocuments(bytes, file).flatMap((origin) => {
     const value = plainValue(origin);
@@ -31,18 +36,18 @@ export function parseManifests(bytes: Uint8Array, file: string): Manifest[] {
 
 interface Context {
   origin: Origin;
-  /** What the items of a typed list are, if they do not say it. */
+  /** The default apiVersion and kind for the items of a typed list, such as ConfigMapList. */
   type?: { apiVersion?: unknown; kind: string };
 }
 
 function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: Context): Manifest[] {
   const place = (field: string): Place => placeOfPath(origin, [...prefix, ...fieldSegments(field)]);
-  if (!isJsonObject(value)) throw errorAt(place(''), 'want an object with apiVersion, kind and metadata');
+  if (!isJsonObject(value)) throw errorAt(place(''), 'expected an object with apiVersion, kind and metadata');
   const given = value['kind'] === undefined ? { ...type, ...value } : value;
   for (const field of ['apiVersion', 'kind']) {
     const word = given[field];
     if (word === undefined) throw errorAt(place(''), `${field} is missing`);
-    if (typeof word !== 'string' || word === '') throw errorAt(place(field), `${field} must be text`);
+    if (typeof word !== 'string' || word === '') throw errorAt(place(field), `${field} must be a string`);
   }
   const { apiVersion, kind, items } = given as { apiVersion: string; kind: string; items?: unknown };
   if (isList(given) && Array.isArray(items)) {
@@ -58,7 +63,10 @@ function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: 
   return [{ object: object as AnyObject, hasDoubts, place, written }];
 }
 
-/** `List`, `ConfigMapList`: but an object of a kind that is only called so has a name. */
+/**
+ * Returns whether the object is a list, such as `List` or `ConfigMapList`. An object with a name is not a
+ * list, even if its kind ends in "List".
+ */
 function isList({ kind, metadata }: Record<string, unknown>): boolean {
   return String(kind).endsWith('List') && !(isJsonObject(metadata) && metadata['name']);
 }
@@ -75,13 +83,13 @@ function checkMetadata(
     if (word === undefined || word === null || typeof word === 'string') continue;
     const text = written(['metadata', field]);
     const hint = text === undefined ? '' : `: write "${text}" in quotes`;
-    throw errorAt(place(`metadata.${field}`), `metadata.${field} must be text${hint}`);
+    throw errorAt(place(`metadata.${field}`), `metadata.${field} must be a string${hint}`);
   }
   if (!metadata['name'] && !metadata['generateName'])
     throw errorAt(place('metadata'), 'metadata.name is missing');
 }
 
-/** `spec.containers[0].env` and `metadata.labels[a.b/c]` as a list of keys. */
+/** Splits a field path, such as `spec.containers[0].env` or `metadata.labels[a.b/c]`, into its keys. */
 export function fieldSegments(field: string): string[] {
   return [...field.matchAll(/\[([^\]]*)\]|([^.[\]]+)/g)].map(
     ([, bracketed, plain]) => bracketed ?? plain ?? '',
@@ -89,7 +97,7 @@ export function fieldSegments(field: string): string[] {
 }
 
 interface Found {
-  /** The node to point at: the key of a map, the item of a list. */
+  /** The YAML node that errors point at: the key of a map entry, or the item of a list. */
   mark: Node;
   value: unknown;
 }
@@ -105,7 +113,9 @@ function writtenAt(origin: Origin, segments: readonly string[]): string | undefi
   return isScalar(node) && node.type === Scalar.PLAIN && !node.tag ? node.source : undefined;
 }
 
-/** The root and then one node for each segment, as far as they are there. */
+/**
+ * Yields the root node and then the node for each path segment, stopping at the first one that is missing.
+ */
 function* nodesOn({ document }: Origin, segments: readonly string[]): Generator<Found> {
   const { contents } = document;
   let found: Found | undefined = contents ? { mark: contents, value: contents } : undefined;

@@ -1,10 +1,10 @@
 /**
- * Words without quotes that are text where a field is text, and something else where it is not: `no`, `on`, `1_000`.
- * YAML alone cannot tell, so the field's type does. Where that is not known, they are what kubectl takes them for.
+ * Resolves ambiguous unquoted YAML scalars, such as `no`, `on` or `1_000`, by the field's type: they stay
+ * strings in a string field. If the type is unknown, they are parsed as kubectl parses them.
  */
 import { isTextElsewhere } from '../../api/meta/yaml-reading.ts';
 
-/** The type of a field, and those of the fields in it: of an object, of a map's values, of a list's items. */
+/** The type of a field. `of` returns the type of an object's field, a map's value or a list's item. */
 export interface FieldType {
   isText: boolean;
   of(name: string): FieldType | undefined;
@@ -12,7 +12,9 @@ export interface FieldType {
 
 type Written = (path: readonly string[]) => string | undefined;
 
-/** The value again, with the words that are meant as text as they were written. */
+/**
+ * Returns a copy of the value in which ambiguous scalars in string fields are replaced by their source text.
+ */
 export function withTexts<T>(value: T, type: FieldType, written: Written): T {
   return settled(value, type, { written, path: [] }) as T;
 }
@@ -36,7 +38,7 @@ function settled(
 const text: FieldType = { isText: true, of: () => undefined };
 const texts: FieldType = { isText: false, of: () => text };
 
-/** The fields that all objects have. */
+/** The types of the metadata fields that every object has. */
 export const metadataFields: FieldType = fields({
   metadata: fields({ name: text, generateName: text, namespace: text, labels: texts, annotations: texts }),
 });

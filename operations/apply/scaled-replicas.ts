@@ -1,6 +1,7 @@
 /**
- * The `replicas` of a workload that an autoscaler scales are the autoscaler's: applying a manifest that says what it said before,
- * or nothing any more, leaves them alone. Another number is a wish, and so is none at all, which turns the autoscaler off.
+ * Keeps `apply` from overwriting a `replicas` value that an autoscaler manages. The live value is kept if the
+ * manifest omits `replicas` or repeats the last applied value. A changed value is applied, and so is 0, which
+ * turns the autoscaler off.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -12,11 +13,14 @@ import { lastAppliedOf } from './three-way-merge.ts';
 
 interface Patch {
   body: Json;
-  /** What was left out of it, and why. */
+  /** A warning that `replicas` was left out of the patch. */
   warning?: string;
 }
 
-/** `body`: the merge patch from `live` to what is wanted. */
+/**
+ * Removes `replicas` from `body`, the merge patch from `live` to the desired object, if an autoscaler manages
+ * it.
+ */
 export async function sparingReplicas(
   client: Client,
   { resource: { group, kind }, object }: WantedObject,
@@ -30,7 +34,7 @@ export async function sparingReplicas(
   if (!autoscaler) return { body };
   const { spec: changes, ...others } = body;
   const { replicas: _spared, ...spec } = changes as Json;
-  const warning = `keeps its ${now} replicas, which autoscaler ${autoscaler.metadata.name} sets: the manifest needs none`;
+  const warning = `keeps its ${now} replicas, because autoscaler ${autoscaler.metadata.name} manages them; remove replicas from the manifest`;
   return {
     body: Object.keys(spec).length === 0 ? others : { ...others, spec },
     ...(wanted === undefined ? {} : { warning }),

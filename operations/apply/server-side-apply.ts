@@ -1,6 +1,6 @@
 /**
- * Applying on the server, which remembers in `metadata.managedFields` who wants what: for whoever asks for it, and for
- * objects that do not fit into the annotation in which client-side apply remembers the same.
+ * Server-side apply, which tracks field ownership in `metadata.managedFields`. It is used on request, and for
+ * objects that are too large for the last-applied annotation of client-side apply.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
@@ -9,22 +9,30 @@ import type { Json } from './canonical-json.ts';
 import type { WantedObject } from './manifest-objects.ts';
 import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
 
-/** kubectl's own, so that both tools are one manager to the server. */
+/** The same field manager names as kubectl, so that the API server treats both tools as one manager. */
 export const serverSideManager = 'kubectl';
 export const clientSideManager = 'kubectl-client-side-apply';
-/** Of all annotations of an object together. */
+/** The maximum total size of an object's annotations. */
 const maxAnnotationBytes = 256 * 1024;
 
 export interface ServerSide {
   fieldManager: string;
-  /** Take over what others have set otherwise, as client-side apply always does. */
+  /**
+   * Whether to take ownership of conflicting fields from other managers, as client-side apply always does.
+   */
   force: boolean;
 }
 
-/** What nobody asked for is done as client-side apply would do it. */
+/**
+ * The options for an automatic fallback to server-side apply. It forces conflicts, to behave like client-side
+ * apply.
+ */
 export const unasked: ServerSide = { fieldManager: serverSideManager, force: true };
 
-/** Whether only the server can remember what is applied, or already does. `modified` has the annotation. */
+/**
+ * Returns whether the object requires server-side apply, because its annotations would be too large or it is
+ * already managed that way. `modified` includes the last-applied annotation.
+ */
 export function needsServer(modified: AnyObject, live: AnyObject | undefined): boolean {
   const { annotations = {} } = modified.metadata;
   const bytes = Object.entries(annotations).reduce(
@@ -47,8 +55,9 @@ export function applyWrite(
 }
 
 /**
- * What client-side apply has set becomes the server-side manager's: else the server would keep what the manifest no longer
- * has. Throws ApiError Conflict when somebody else was quicker.
+ * Transfers the fields owned by client-side apply to the server-side field manager. Otherwise the server
+ * would keep fields that were removed from the manifest. Throws ApiError Conflict if the object changed
+ * concurrently.
  */
 export async function takeOver(
   client: Client,

@@ -1,17 +1,17 @@
-/** A manifest's text, and places in it: what an error points at. */
+/** Maps offsets in a manifest's text to lines and columns, and formats errors that point at them. */
 import { LineCounter } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
 
 export interface Place {
   file: string;
-  /** Both from 1. */
+  /** The line and column, both starting at 1. */
   line: number;
   column: number;
-  /** The whole line. */
+  /** The full text of the line. */
   text: string;
 }
 
-/** A file, or a part of one that is a text of its own; offsets are those of the part. */
+/** The text of a file, or of a section that is parsed separately. Offsets are relative to the section. */
 export class SourceText {
   readonly file: string;
   readonly text: string;
@@ -54,10 +54,10 @@ function linesOf(text: string): LineCounter {
 
 const maxShown = 160;
 
-/** `web.yaml:7:3: …` and the line with a caret under it. */
+/** Returns an error such as `web.yaml:7:3: …`, followed by the source line with a caret under the column. */
 export function errorAt({ file, line, column, text }: Place, message: string): ApiError {
   const number = String(line).padStart(5);
-  // Of a line as long as JSON's, the part around the place.
+  // For a very long line, such as minified JSON, show only the text around the column.
   const start = column > maxShown ? column - maxShown / 2 : 0;
   const shown = text.slice(start, start + maxShown);
   const indent = text.slice(start, column - 1).replace(/[^\t]/g, ' ');
@@ -69,13 +69,16 @@ export function errorAt({ file, line, column, text }: Place, message: string): A
 
 const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
 
-/** What comes along when text is copied, and is the cause of an error that YAML cannot name. */
+/**
+ * Returns a hint if the line has a copy-and-paste artifact that YAML errors do not explain: a Markdown fence,
+ * a `//` comment or an invisible character.
+ */
 function copied(text: string): string {
-  if (text.startsWith('```')) return ' (this line is Markdown, not YAML: remove it, and its like at the end)';
+  if (text.startsWith('```')) return ' (this line is Markdown, not YAML: remove it and the closing fence)';
   if (/^\s*\/\//.test(text)) return ' (comments begin with #)';
   const unquoted = text.replace(quoted, (word) => 'x'.repeat(word.length));
   const found = /[\u00a0\u2000-\u200d\u202f\u205f\u2060\u3000\ufeff]/.exec(unquoted);
   if (!found) return '';
   const code = found[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
-  return ` (what looks like a space, or like nothing, in column ${found.index + 1} is the character U+${code}: write a space)`;
+  return ` (column ${found.index + 1} contains the invisible character U+${code}: replace it with a space)`;
 }

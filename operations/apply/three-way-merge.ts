@@ -1,8 +1,8 @@
 /**
- * Client-side apply's patch: from what was applied last, what is wanted now and what is there, a JSON
- * merge patch (RFC 7386) that adds and changes what is wanted, deletes what was applied before and is no
- * longer wanted, and leaves fields of others alone. The same rule and the same annotation as kubectl
- * (apimachinery, jsonmergepatch.CreateThreeWayJSONMergePatch), so the two can take turns on one object.
+ * Computes the JSON merge patch (RFC 7386) of client-side apply from the last applied, desired and live
+ * objects. The patch sets the desired fields, deletes previously applied fields that are no longer desired,
+ * and leaves other fields alone. It uses the same algorithm and annotation as kubectl (apimachinery,
+ * jsonmergepatch.CreateThreeWayJSONMergePatch), so both tools can manage the same object.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
@@ -10,14 +10,17 @@ import { canonicalJson, type Json, sameJson, setValue } from './canonical-json.t
 
 export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration';
 
-/** The patch; `{}` when nothing is to change. `lastApplied` is undefined for objects that were never applied. */
+/**
+ * Returns the merge patch, or `{}` if nothing changes. `lastApplied` is undefined for objects that were never
+ * applied.
+ */
 export function threeWayMergePatch(lastApplied: Json | undefined, wanted: Json, current: Json): Json {
   const changes = additions(current, wanted);
   const removals = deletions(lastApplied ?? {}, wanted, current);
   return merged(removals, changes);
 }
 
-/** The object as it is sent: with itself, as applied, in its annotation. */
+/** Returns the object with a serialized copy of itself in the last-applied annotation. */
 export function withLastApplied(object: AnyObject): AnyObject {
   const { [lastAppliedAnnotation]: _old, ...annotations } = object.metadata.annotations ?? {};
   const bare = { ...object, metadata: { ...object.metadata, annotations } };
@@ -28,7 +31,10 @@ export function withLastApplied(object: AnyObject): AnyObject {
   };
 }
 
-/** What was applied last, as the live object remembers it; undefined when it does not, or not as an object. */
+/**
+ * Parses the live object's last-applied annotation. Returns undefined if it is missing or is not a JSON
+ * object.
+ */
 export function lastAppliedOf(live: AnyObject): Json | undefined {
   const text = live.metadata.annotations?.[lastAppliedAnnotation];
   if (text === undefined) return undefined;
@@ -40,7 +46,7 @@ export function lastAppliedOf(live: AnyObject): Json | undefined {
   }
 }
 
-/** Fields of `wanted` that `current` lacks or has otherwise. Lists are replaced as a whole. */
+/** Returns the desired fields that are missing or different in `current`. Lists are replaced as a whole. */
 function additions(current: Json, wanted: Json): Json {
   const patch: Json = {};
   for (const [key, value] of Object.entries(wanted)) {
@@ -56,7 +62,7 @@ function additions(current: Json, wanted: Json): Json {
   return patch;
 }
 
-/** Fields that were applied, are no longer wanted, and are still there. */
+/** Returns a patch that deletes the fields that were last applied, are no longer desired, and still exist. */
 function deletions(lastApplied: Json, wanted: Json, current: Json): Json {
   const patch: Json = {};
   for (const [key, value] of Object.entries(lastApplied)) {
@@ -73,7 +79,7 @@ function deletions(lastApplied: Json, wanted: Json, current: Json): Json {
   return patch;
 }
 
-/** Maps in each other; of everything else the right one. */
+/** Deep-merges two objects. For values that are not both objects, `right` wins. */
 export function merged(left: Json, right: Json): Json {
   const result: Json = { ...left };
   for (const [key, value] of Object.entries(right)) {
@@ -83,7 +89,10 @@ export function merged(left: Json, right: Json): Json {
   return result;
 }
 
-/** In a merge patch null means "delete": a wanted object that is new must not carry any. */
+/**
+ * Removes null values recursively. In a merge patch null means "delete", so a newly added object must not
+ * contain any.
+ */
 function withoutNulls(value: Json): Json {
   const result: Json = {};
   for (const [key, item] of Object.entries(value)) {

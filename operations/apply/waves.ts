@@ -1,6 +1,7 @@
 /**
- * Many objects in waves: those of one wave can be written at once, as no answer depends on another of them. Objects that
- * others are checked against (namespaces, definitions, classes, roles, accounts) are written before what follows them.
+ * Groups objects into waves that can each be written concurrently. Objects that others depend on (namespaces,
+ * CustomResourceDefinitions, classes, roles, service accounts) are written before the objects that follow
+ * them.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -11,7 +12,7 @@ export interface Placed {
   key: ObjectKey;
 }
 
-/** The items in their order. */
+/** Splits the items into waves, preserving their order. */
 export function wavesOf<T>(items: readonly T[], placeOf: (item: T) => Placed): T[][] {
   const waves: T[][] = [];
   const seen = new Set<string>();

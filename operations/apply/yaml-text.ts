@@ -1,11 +1,14 @@
-/** The YAML library, behind one module that is loaded only when YAML is printed or read (20 ms of start-up). */
+/**
+ * Wraps the YAML library in one module that is imported only when YAML is read or printed, which saves 20 ms
+ * at startup.
+ */
 import { parse, parseDocument, stringify } from 'yaml';
 import { kubernetesYaml } from '../../api/meta/yaml-reading.ts';
 
-/** Keys sorted and lists not indented, as kubectl (Go) writes them. */
+/** Serializes a value as kubectl does, with sorted keys and unindented lists. */
 export function toYaml(value: unknown): string {
   return stringify(value, {
-    // Readers of YAML 1.1 take a bare time, yes or on for something other than text.
+    // Quote strings that YAML 1.1 parsers would read as another type, such as timestamps, `yes` and `on`.
     compat: 'yaml-1.1',
     sortMapEntries: true,
     lineWidth: 0,
@@ -14,12 +17,12 @@ export function toYaml(value: unknown): string {
   });
 }
 
-/** One document as plain values. Throws the library's error. */
+/** Parses one YAML document into plain values. Throws the YAML library's error for invalid input. */
 export function fromYaml(text: string): unknown {
   return parse(text, { ...kubernetesYaml, maxAliasCount: 100 });
 }
 
-/** Sets one field of a document's top level, and leaves everything else as it was written. */
+/** Sets one top-level field of a YAML document, and preserves the formatting of everything else. */
 export function withField(text: string, field: string, value: string): string {
   const document = parseDocument(text);
   document.set(field, value);

@@ -5,7 +5,7 @@ import type { Edit } from './recorded-versions.ts';
 
 const changesShown = 3;
 
-/** Gantry's own parts. */
+/** The author shown for changes made by Gantry's own components. */
 export const clusterItself = 'the cluster';
 
 export interface Editor {
@@ -13,13 +13,16 @@ export interface Editor {
   by: string;
 }
 
-/** `jane, apply`. */
+/** Returns the time and author of a change. The author is the user and the command, such as `jane, apply`. */
 export function authorOf({ time, user, manager = '' }: Edit): Editor {
   const by = user.startsWith('system:gantry-') ? [clusterItself] : [user, commandOf(manager)];
   return { time, by: by.filter((name) => name !== '').join(', ') };
 }
 
-/** gantry and kubectl are one manager to the server, so that they can take turns: `apply`, `patch`. */
+/**
+ * Returns the command name (`apply`, `patch`) in a field manager name. The `kubectl-` prefix is dropped,
+ * because gantry uses the same manager names as kubectl.
+ */
 export function commandOf(manager: string): string {
   return manager.replace(/^kubectl-(client-side-)?/, '');
 }

@@ -1,33 +1,33 @@
-/** What happened in the cluster, as its journal has it. */
+/** Reads the cluster's journal, the API server's log of object changes and task events. */
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { Client } from '../../client/client.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
 
 export interface JournalQuery {
-  /** Milliseconds since 1970. */
+  /** The start of the period, in milliseconds since the Unix epoch. */
   from: number;
   to?: number;
-  /** Absent: all, for those who may. */
+  /** The namespace to query. If unset, all namespaces, which requires cluster-wide permission. */
   namespace?: string;
   kind?: string;
   name?: string;
   job?: string;
   node?: string;
-  /** `Job/web`: it, and its tasks. */
+  /** Selects entries about one object and its tasks, such as `Job/web`. */
   about?: string;
-  /** Only what is not everyday. */
+  /** Whether to omit routine entries. */
   notable?: boolean;
 }
 
-/** In the order it was written down. */
+/** Streams the matching journal entries in the order they were recorded. */
 export async function* journalOf(
   client: Pick<Client, 'stream'>,
   query: JournalQuery,
   signal?: AbortSignal,
 ): AsyncGenerator<JournalEntry> {
   for await (const line of lines(client.stream(withQuery('/journal', { ...query }), signal))) {
-    // Its last line may be a part of one.
+    // After an abort, the last line may be incomplete.
     if (signal?.aborted) return;
     if (line !== '') yield JSON.parse(line) as JournalEntry;
   }

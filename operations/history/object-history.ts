@@ -1,6 +1,6 @@
 /**
- * The versions an object has had: those on record, or else what the store has at past revisions. It remembers the last five
- * minutes at least.
+ * Lists an object's previous versions: from the API server's recorded history if there is one, or else by
+ * reading past store revisions. The store retains revisions for at least five minutes.
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -9,8 +9,9 @@ import type { Located } from '../objects/object-source.ts';
 import { recordedVersions, type Version } from './recorded-versions.ts';
 
 /**
- * Its state now and before, the newest first, as far back as the store remembers; what differs in status or metadata
- * only is one version. A version that lasted shorter than it is past may be left out.
+ * Yields the object's versions, newest first, as far back as the store retains them. Revisions that differ
+ * only in status or metadata count as one version. The search may miss a version that was short-lived
+ * relative to its age.
  */
 export async function* versionsOf(client: Client, located: Located): AsyncGenerator<Version> {
   const recorded = await recordedVersions(client, located);
@@ -26,7 +27,10 @@ export async function* versionsOf(client: Client, located: Located): AsyncGenera
   }
 }
 
-/** The object as it was at a revision. Throws ApiError NotFound, and Expired when that is too long ago. */
+/**
+ * Returns the object at a past revision. Throws ApiError NotFound if it did not exist, or Expired if the
+ * revision was compacted.
+ */
 export function objectAt(
   client: Client,
   { resource, key }: Located,
@@ -35,7 +39,7 @@ export function objectAt(
   return client.get(resource, key, { resourceVersion, resourceVersionMatch: 'Exact' });
 }
 
-/** Undefined when the store has forgotten. */
+/** Returns the object's version at a revision, or undefined if the revision was compacted. */
 async function versionAt(client: Client, located: Located, revision: number): Promise<Version | undefined> {
   if (revision < 1) return undefined;
   try {
@@ -47,7 +51,10 @@ async function versionAt(client: Client, located: Located, revision: number): Pr
   }
 }
 
-/** What was there last before `version`: steps back ever further until it finds something else, then halves the gap. */
+/**
+ * Finds the version that preceded `version`, by stepping back exponentially until the object differs and then
+ * bisecting.
+ */
 async function lastOther(
   version: Version,
   at: (revision: number) => Promise<Version | undefined>,
@@ -70,7 +77,10 @@ async function lastOther(
   return found && { ...found, next };
 }
 
-/** Kinds without a generation have no status either: each of their revisions is a version. */
+/**
+ * Returns whether two revisions have the same UID and generation. For kinds without a generation (which also
+ * have no status), every revision is a separate version.
+ */
 function isSame(one: AnyObject | undefined, other: AnyObject | undefined): boolean {
   if (!one || !other) return one === other;
   const { uid, generation } = one.metadata;

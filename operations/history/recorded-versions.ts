@@ -1,30 +1,36 @@
-/** The versions of an object that the API server keeps on record, with who made each: for weeks, also of what is deleted. */
+/**
+ * Reads the version history that the API server records for an object, including the author of each change.
+ * The history is retained for weeks, even after the object is deleted.
+ */
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import type { Located } from '../objects/object-source.ts';
 
-/** A change, as it is on record. */
+/** One recorded change to an object. */
 export interface Edit {
   revision: number;
   time: string;
   user: string;
-  /** The program. */
+  /** The field manager (client program) that made the change. */
   manager?: string;
-  /** As the change left them: they may have changed on without a new version. */
+  /**
+   * The labels and annotations right after the change. They may have changed later without creating a new
+   * version.
+   */
   labels?: Record<string, string>;
   annotations?: Record<string, string>;
 }
 
 export interface Version {
-  /** Undefined: there was no such object. */
+  /** The object in this version, or undefined if it did not exist. */
   object: AnyObject | undefined;
-  /** One at which it was so. */
+  /** A store revision at which the object had this state. */
   revision: number;
-  /** What the change after it made; undefined: none is known. */
+  /** The next newer version, if it is known. */
   next?: Version;
-  /** The change that made it, if it is on record. */
+  /** The change that produced this version, if it was recorded. */
   edit?: Edit;
 }
 
@@ -38,7 +44,10 @@ interface VersionList {
   items: PastVersion[];
 }
 
-/** Its state now and before, the newest first. Undefined: nothing is on record, or the server is older than that. */
+/**
+ * Returns the object's versions, newest first. Returns undefined if none are recorded, or if the API server
+ * is too old to record them.
+ */
 export async function recordedVersions(client: Client, located: Located): Promise<Version[] | undefined> {
   const { resource, key } = located;
   const path = withQuery(objectPath(resource, key), { versions: true });

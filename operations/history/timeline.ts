@@ -13,7 +13,7 @@ export interface TimelineQuery {
   targets: readonly string[];
   /** Undefined means all namespaces. Ignored if a target is cluster-scoped. */
   namespace: string | undefined;
-  /** Milliseconds since 1970. */
+  /** The start of the period, in milliseconds since the Unix epoch. */
   from: number;
   to?: number;
   /** `notable` leaves out routine task events. */
@@ -29,7 +29,7 @@ export interface Timeline {
   total: number;
 }
 
-/** Each object whose changes are looked up costs further requests. */
+/** The maximum number of objects for which change details are fetched, because each costs extra requests. */
 const mostDetailed = 50;
 
 export async function queryTimeline(
@@ -58,14 +58,17 @@ export async function queryTimeline(
 }
 
 interface Selection {
-  /** Of no namespace. */
+  /** Whether any target is cluster-scoped. */
   isCluster: boolean;
-  /** Where it is one thing: so the API server says no more than that. */
+  /** Set if there is exactly one target, so that the API server can do the filtering. */
   about?: string;
   fits: (entry: JournalEntry) => boolean;
 }
 
-/** `job/web` has its tasks with it, and `node/n2` what ran there. */
+/**
+ * Builds the journal filter for the targets. `job/web` includes the job's tasks, and `node/n2` includes the
+ * tasks that ran on the node.
+ */
 async function selectionOf(args: readonly string[], { discovery }: ClusterAccess): Promise<Selection> {
   if (args.length === 0) return { isCluster: false, fits: () => true };
   const targets = await parseTargets(args, discovery);
@@ -89,7 +92,10 @@ async function selectionOf(args: readonly string[], { discovery }: ClusterAccess
   };
 }
 
-/** Who changed what, from the versions on record. */
+/**
+ * Maps journal entries to a description of what changed and who changed it, based on the objects' version
+ * history.
+ */
 async function changesOf(
   entries: readonly JournalEntry[],
   access: ClusterAccess,
@@ -110,7 +116,7 @@ async function changesOf(
     for await (const version of versionsOf(access.client, located)) {
       const edit = after?.edit;
       const entry =
-        // Versions come newest first; of those of one second, so do their entries.
+        // Versions arrive newest first, so among entries of the same second, match the newest unmatched one.
         edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
       if (edit && entry)
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));

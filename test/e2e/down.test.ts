@@ -40,7 +40,10 @@ it('down while up waits for a job ends that up, which says why', async () => {
   );
   await cluster.succeed('down', '--name', cluster.name);
   const { exitCode, stderr } = await starting;
-  expect([exitCode, stderr]).toEqual([1, expect.stringContaining('has been removed meanwhile')]);
+  expect([exitCode, stderr]).toEqual([
+    1,
+    expect.stringContaining('was removed while this command was waiting'),
+  ]);
   expect(cluster.traces()).toEqual([]);
 });
 

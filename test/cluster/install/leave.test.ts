@@ -42,7 +42,7 @@ async function leave(flags: Partial<LeaveFlags> = {}): Promise<string> {
 
 it('refuses, names the claims, and changes nothing', async () => {
   await expect(leave()).rejects.toThrow(`  claim shop/data: ${volume}\npass --keep-volumes`);
-  await expect(leave({ keepVolumes: true, deleteVolumes: true })).rejects.toThrow('contradict');
+  await expect(leave({ keepVolumes: true, deleteVolumes: true })).rejects.toThrow('mutually exclusive');
   expect(existsSync(home.recordFile)).toBe(true);
 });
 

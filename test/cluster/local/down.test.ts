@@ -79,7 +79,7 @@ it('deletes the data of volumes with --delete-volumes, and leaves it in place wi
   const path = await storeVolume(home.path('nodes', 'n2'));
   const context = { home, clock: systemClock, output };
   await expect(down({ name: 'dev', keepData: true, deleteVolumes: true }, context)).rejects.toThrow(
-    'contradict',
+    'mutually exclusive',
   );
   await down({ name: 'dev', keepData: true }, context);
   expect(existsSync(join(path, 'rows'))).toBe(true);

@@ -144,19 +144,15 @@ describe('manifests', () => {
   it.each([
     ['a map that is not closed', 'kind: Job\nmetadata: {name: web\n', 'a.yaml:3:1: '],
     ['a tab as indentation', 'kind: Job\nmetadata:\n\tname: web\n', 'a.yaml:3:1: '],
-    [
-      'a key given twice',
-      'kind: Job\nmetadata:\n  name: a\n  name: b\n',
-      'a.yaml:4:3: this key is given twice',
-    ],
-    ['a key given twice in JSON', '{"kind": "Job",\n "kind": "Task"}', 'a.yaml:2:2: this key is given twice'],
+    ['a key given twice', 'kind: Job\nmetadata:\n  name: a\n  name: b\n', 'a.yaml:4:3: duplicate key'],
+    ['a key given twice in JSON', '{"kind": "Job",\n "kind": "Task"}', 'a.yaml:2:2: duplicate key'],
     [
       'an alias to nothing',
       `${job}extra: *nothing\n`,
-      'a.yaml:14:8: there is no anchor &nothing before this',
+      'a.yaml:14:8: anchor &nothing is not defined before this alias',
     ],
     ['an alias that contains itself', `${job}extra: &a [*a]\n`, 'a.yaml:1:1: an alias contains itself'],
-    ['a list as key', `${job}? [a, b]\n: c\n`, 'a.yaml:14:3: a key must be text'],
+    ['a list as key', `${job}? [a, b]\n: c\n`, 'a.yaml:14:3: a key must be a string'],
     ['infinity', `${job}extra: .inf\n`, 'a.yaml:14:8: is not a finite number'],
     ['text', 'hello\n', 'a.yaml:1:1: want an object'],
     ['a list of texts', '- a\n- b\n', 'a.yaml:1:3: want an object'],
@@ -204,7 +200,7 @@ describe('manifests', () => {
 
   it('the offending line is shown with a caret under the place', () => {
     expect(failureOf('kind: Job\nmetadata:\n  name: a\n  name: b\n')).toBe(
-      'a.yaml:4:3: this key is given twice\n    4 |   name: b\n      |   ^',
+      'a.yaml:4:3: duplicate key\n    4 |   name: b\n      |   ^',
     );
   });
 
