@@ -32,7 +32,7 @@ it('shows what going back would change, and does it with --yes', async () => {
   expect(await line.gantry(['restore', file, '--yes'])).toMatchObject({ code: 0 });
   const { data } = await client.get(ConfigMap, { namespace: 'default', name: 'settings' });
   expect(data).toEqual({ text: 'old' });
-  expect((await line.gantry(['restore', file])).out).toMatch(/^The cluster is as it was/);
+  expect((await line.gantry(['restore', file])).out).toMatch(/^Nothing to restore: the cluster matches/);
 });
 
 it('keeps as many files as it is told, and no other file goes', async () => {
@@ -89,7 +89,7 @@ it('says what is wrong with a file, or a place, and leaves nothing behind', asyn
   expect(cut).toMatchObject({ code: 1, err: 'error: the file is no whole backup: its end is missing\n' });
   const nowhere = await line.gantry(['backup', join(directory, 'missing', 'a.backup')]);
   expect(nowhere).toMatchObject({ code: 2 });
-  expect(nowhere.err).toMatch(/there is no directory/);
+  expect(nowhere.err).toMatch(/directory ".*" does not exist/);
   expect(await line.gantry(['backup', '--keep', 'all', directory])).toMatchObject({ code: 2 });
   const user = { name: 'eve', groups: ['system:authenticated'] };
   const refused = await line.gantry(['backup', join(directory, 'eve.backup')], { user });

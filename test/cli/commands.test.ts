@@ -262,13 +262,13 @@ describe('get', () => {
 
   it.each([
     ['get', 2, /say which resources/],
-    ['get jobs web -l a=b', 2, /cannot be given together/],
+    ['get jobs web -l a=b', 2, /cannot be combined with a selector/],
     ['get jbos', 1, /did you mean "jobs"/],
     ['get jobs -o xml', 2, /unknown output/],
     ['get jobs -l a=(', 1, /selector/],
     ['get job ../web', 1, /may not contain "\/"/],
     ['get job/.. ', 1, /may not be/],
-    ['get jobs,tasks -w', 2, /only one type/],
+    ['get jobs,tasks -w', 2, /only one resource type/],
     ['gett jobs', 2, /did you mean get/i],
     ['get jobs --wach', 2, /did you mean --watch/i],
     ['delete jobs', 2, /names, -l SELECTOR or --all/],
@@ -302,7 +302,9 @@ describe('trigger', () => {
         },
       },
     ]);
-    expect((await line.gantry('trigger job/report')).err).toContain('jobs have no schedule');
+    expect((await line.gantry('trigger job/report')).err).toContain(
+      'only cron jobs can be triggered, not jobs',
+    );
   });
 });
 
@@ -575,7 +577,7 @@ describe('describe', () => {
 
   it('a job lists its template and tasks, any other kind its fields, a secret only sizes', async () => {
     await apply(job('web'));
-    expect((await line.gantry('describe job web')).out).toMatch(/Replicas: +2 wanted, 0 there/);
+    expect((await line.gantry('describe job web')).out).toMatch(/Replicas: +2 desired, 0 current/);
     await line.gantry('create -f -', {
       stdin: 'apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata: {password: aHVudGVyMg==}\n',
     });

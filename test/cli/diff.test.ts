@@ -123,10 +123,10 @@ test('diff says what it cannot compare', async () => {
   const past = `--from ${metadata.resourceVersion}`;
   const refusals = {
     [`job/typo ${past}`]: 'job/typo did not exist at either time',
-    'jobs --to 5m': 'say what to compare',
-    jobs: 'say what to compare',
-    '-f web.yaml --to 5m': 'manifests (-f) are compared with what is there now',
-    '-f web.yaml job/web': 'manifests (-f) are compared with what is there now',
+    'jobs --to 5m': 'specify what to compare',
+    jobs: 'specify what to compare',
+    '-f web.yaml --to 5m': '-f compares manifests with the live objects',
+    '-f web.yaml job/web': '-f compares manifests with the live objects',
   };
   for (const [words, message] of Object.entries(refusals))
     expect(await line.gantry(`diff ${words}`)).toMatchObject({
@@ -138,7 +138,7 @@ test('diff says what it cannot compare', async () => {
 test('who may not read the leases learns that a revision does as well as a time', async () => {
   const { clock, clientAs } = line.cluster;
   const client = clientAs({ name: 'ann', groups: ['system:authenticated'] });
-  await expect(pastRevision('5m', '--at', { client, clock })).rejects.toThrow('give a revision instead');
+  await expect(pastRevision('5m', '--at', { client, clock })).rejects.toThrow('specify a revision from');
   expect(await pastRevision('1234', '--at', { client, clock })).toBe('1234');
 });
 
@@ -159,10 +159,10 @@ test('diff of the past without a type has what people changed, of all kinds', as
     'configmap/before',
     'job/web created',
   ]);
-  expect((await line.gantry('diff --from 12')).err).toContain('say which resources');
+  expect((await line.gantry('diff --from 12')).err).toContain('specify the resources to compare');
 });
 
-test('a moment that is still to come is none of the past', async () => {
+test('a moment that is in the future is none of the past', async () => {
   const { code, err } = await line.gantry(['get', 'jobs', '--at', '2199-01-01']);
-  expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining('is still to come') });
+  expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining('is in the future') });
 });

@@ -148,7 +148,7 @@ describe('drain', () => {
     const { out } = await line.gantry('plan drain n1');
     expect(out).toMatch(/^reservation\/night +1 +n2$/m);
     expect(out.slice(out.indexOf('without node'))).toBe(
-      `without node n1: 3 of 3 tasks would go elsewhere\n${gapOf('web')}`,
+      `without node n1: 3 of 3 tasks would be rescheduled\n${gapOf('web')}`,
     );
   });
 

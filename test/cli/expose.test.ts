@@ -64,9 +64,9 @@ it('expose adds to the Ingress there is, and finds the Service that leads to the
 
 it('expose has a certificate come by itself, unless somebody has a Secret of that name', async () => {
   await createJob();
-  expect((await line.gantry('certificate root')).err).toContain('no authority of its own yet');
+  expect((await line.gantry('certificate root')).err).toContain('no ingress CA yet');
   const { out } = await line.gantry('expose job/web --host *.shop.example --tls auto');
-  expect(out).toContain('which clients trust by what "gantry certificate root" prints');
+  expect(out).toContain('clients must trust the output of "gantry certificate root"');
   const ingress = await line.cluster.client.get(Ingress, key);
   expect(ingress.metadata.annotations).toMatchObject({ 'gantry.dev/certificate': 'auto' });
   expect(ingress.spec?.tls).toEqual([{ hosts: ['*.shop.example'], secretName: 'shop.example-any-tls' }]);
@@ -93,7 +93,9 @@ it.each([
 
 it('expose says that a port has to be named where the containers name none', async () => {
   await createJob({ containers: [{ name: 'main', command: ['serve'] }] });
-  expect((await line.gantry('expose job/web --host a.example')).err).toContain('its containers name no port');
+  expect((await line.gantry('expose job/web --host a.example')).err).toContain(
+    'the containers declare no ports',
+  );
   expect((await line.gantry('expose job/web --host a.example --port 99')).code).toBe(0);
   expect((await line.cluster.client.get(Service, key)).spec.ports).toMatchObject([
     { port: 80, targetPort: 99 },

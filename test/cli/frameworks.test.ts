@@ -33,7 +33,7 @@ afterAll(() => line.stop());
 test('a framework is described with its roles, its offers and its tasks', async () => {
   const { out } = await line.gantry('describe framework/crawler');
   expect(out).toMatch(/Scheduler: +connected, on desk/);
-  expect(out).toMatch(/Roles: +research, ops \(wants no offers\)/);
+  expect(out).toMatch(/Roles: +research, ops \(offers suppressed\)/);
   expect(out).toMatch(/crawler-offer +n1 +research +cpu/);
   expect(out).toMatch(/crawler-17 +Running/);
   expect(out).not.toContain('other-');

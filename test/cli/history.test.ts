@@ -193,7 +193,7 @@ test('what waits for its end has a line in history, and cannot be undone until i
   const metadata = { namespace: 'default', name: 'held', finalizers: ['example.com/hold'] };
   await line.cluster.client.create(ConfigMap, { metadata });
   await line.gantry('delete cm/held --wait=false');
-  expect(await changesOf('cm/held')).toEqual(['deletion began', 'created']);
+  expect(await changesOf('cm/held')).toEqual(['deletion started', 'created']);
   expect(await line.gantry('undo cm/held')).toMatchObject({
     code: 1,
     err: 'error: configmap/held is being deleted: undo that when it is gone\n',
@@ -281,7 +281,7 @@ test('a version that was replaced before it was judged is not said to have got s
   expect(await changesOf('job/judged')).toEqual([
     'spec.replicas: 2 → 3',
     'spec.replicas: 1 → 2',
-    'created, which got stuck',
+    'created, which stalled',
   ]);
 });
 

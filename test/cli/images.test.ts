@@ -46,7 +46,7 @@ test('images are those of all nodes that can answer: lost ones are named, simula
   await createNode('sim-1', 'True', false);
   const { out, err } = await list();
   expect(out).toMatch(/busybox:latest +sha256:0123456789ab +4Mi +n1 /);
-  expect(err).toBe('Warning: not ready, and left out: n2\n');
+  expect(err).toBe('Warning: skipping nodes that are not ready: n2\n');
   await expect(list(['n2'])).rejects.toThrow('n2 cannot be reached');
   await expect(list(['n3'])).rejects.toThrow('nodes "n3" not found');
 });

@@ -76,7 +76,7 @@ describe('logs', () => {
     const first = await line.gantry('logs two-0-0');
     expect(first).toMatchObject({
       out: 'main of two-0-0\nbye\n',
-      err: expect.stringContaining('Showing container main'),
+      err: expect.stringContaining('Defaulted to container main'),
     });
     expect((await line.gantry('logs two-0-0 -c side')).out).toBe('side of two-0-0\nbye\n');
     expect((await line.gantry('logs two-0-0 --all-containers')).out).toContain('[two-0-0/side] bye\n');
@@ -108,11 +108,11 @@ describe('logs', () => {
   });
 
   it.each([
-    ['logs', 2, /say whose/],
-    ['logs nope', 1, /no task and no job "nope"/],
+    ['logs', 2, /specify a task, job/],
+    ['logs nope', 1, /no task or job named "nope"/],
     ['logs node/n1', 2, /Node has no logs/],
     ['logs a --tail x', 2, /--tail/],
-    ['logs a/b/c', 2, /say whose/],
+    ['logs a/b/c', 2, /specify a task, job/],
     ['logs ../a', 1, /no resource type/],
     ['logs job/..', 1, /the name/],
   ])('%s ends with %i', async (words, code, message) => {

@@ -18,7 +18,7 @@ test('get cronjobs tells of those of batch/v1, when there are any', async () => 
     metadata: { namespace: 'default', name: 'report' },
     spec: { schedule: '0 0 * * *', jobTemplate: { spec: { template } } },
   });
-  const hint = 'There are cronjobs.batch of Kubernetes: gantry get cronjobs.batch\n';
+  const hint = 'Kubernetes cronjobs.batch exist; list them with: gantry get cronjobs.batch\n';
   expect((await line.gantry('get cronjobs')).err).toBe(`${nothing}${hint}`);
   expect((await line.gantry('get cronjobs -n other')).err).not.toContain('batch');
 });

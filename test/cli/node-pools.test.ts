@@ -22,7 +22,7 @@ afterAll(() => line.stop());
 it.each(['nodepool/big', 'nodepool big'])('why %s says how many machines it is to have', async (words) => {
   expect(await line.gantry(`why ${words}`)).toEqual({
     code: 0,
-    out: 'node pool big has 0 of the 2 that it is to have\nlast change: two tasks wait\n',
+    out: 'node pool big has 0 of 2 desired nodes\nlast change: two tasks wait\n',
     err: '',
   });
 });
@@ -40,13 +40,13 @@ it('a pool is to have its min, also while the scheduler expects nothing of its p
     line.cluster.client.patch(NodePool, { name: 'big' }, { type: 'merge', body }, options);
   await patch({ spec: { min: 2 } });
   await patch({ status: { wanted: 0 } }, { subresource: 'status' });
-  expect((await line.gantry('why nodepool/big')).out).toContain('has 0 of the 2 that it is to have');
-  expect((await line.gantry('describe nodepool big')).out).toContain('0 of 2 wanted');
+  expect((await line.gantry('why nodepool/big')).out).toContain('has 0 of 2 desired nodes');
+  expect((await line.gantry('describe nodepool big')).out).toContain('0 of 2 desired');
   expect((await line.gantry('get nodepools')).out).toMatch(/^big +0 +0 +0 +2 +2 +3 /m);
 });
 
 it('describe says when the provider is asked again', async () => {
-  expect((await line.gantry('describe nodepool big')).out).toMatch(/^Next try: +2030-01-01T00:05:00Z$/m);
+  expect((await line.gantry('describe nodepool big')).out).toMatch(/^Next retry: +2030-01-01T00:05:00Z$/m);
 });
 
 it('why says what has become of a reservation, and when it would fit', async () => {
@@ -60,8 +60,8 @@ it('why says what has become of a reservation, and when it would fit', async () 
   await client.updateStatus(Reservation, { ...made, status });
   expect((await line.gantry('why reservation/night')).out.split('\n')).toEqual([
     'reservation default/night is NoRoom: it is taken',
-    '  units with room: 1 of 4; tasks in them: 0',
-    `  all would have room at ${retryTime}`,
+    '  units placed: 1 of 4; tasks in them: 0',
+    `  all units could be placed at ${retryTime}`,
     '',
   ]);
 });

@@ -63,7 +63,7 @@ it('shows who should request what, the highest gain first', async () => {
     'deployment/shop   2       1 → 310m      1024Mi → 512Mi   1380m, 1024Mi   Recommend   7d',
     'job/small         2       100m → 200m   64Mi → 128Mi     -200m, -128Mi   Recommend   7d, too short',
     '',
-    'Together that frees 1180m of cpu (12% of the cell) and 896Mi of memory (9% of the cell).',
+    'In total, resizing frees 1180m of cpu (12% of the cluster) and 896Mi of memory (9% of the cluster).',
     '1 job has the right size.',
     'No usage data yet for job/new.',
     '',
@@ -82,12 +82,14 @@ it('takes jobs by their names or those of their workloads', async () => {
 });
 
 it('describe tells of the recommendation', async () => {
-  expect((await line.gantry('describe job small')).out).toMatch(/Right size:\n.*Mode: +Recommend\n/);
+  expect((await line.gantry('describe job small')).out).toMatch(
+    /Vertical autoscaling:\n.*Mode: +Recommend\n/,
+  );
 });
 
 it('says what more is needed, and recommends no other request of what a job is scaled by', async () => {
   expect((await line.gantry('plan resize small')).out).toContain(
-    'Together that takes 200m of cpu (2% of the cell) and 128Mi of memory (1% of the cell).',
+    'In total, resizing takes 200m of cpu (2% of the cluster) and 128Mi of memory (1% of the cluster).',
   );
   const key = { namespace: 'default', name: 'small' };
   const body = { status: { recommendation: { scaledBy: ['cpu'] } } };
@@ -95,9 +97,9 @@ it('says what more is needed, and recommends no other request of what a job is s
   expect((await line.gantry('plan resize small')).out.split('\n').slice(1)).toEqual([
     'job/small   2       100m → 100m   64Mi → 128Mi   0, -128Mi   Recommend   7d, too short',
     '',
-    'Together that frees 0 of cpu (0% of the cell) and takes 128Mi of memory (1% of the cell).',
+    'In total, resizing frees 0 of cpu (0% of the cluster) and takes 128Mi of memory (1% of the cluster).',
     'job/small keeps its cpu requests, which its horizontal autoscaling is based on.',
     '',
   ]);
-  expect((await line.gantry('describe job small')).out).toMatch(/Stays as it is: +cpu: /);
+  expect((await line.gantry('describe job small')).out).toMatch(/Not resized: +cpu: /);
 });

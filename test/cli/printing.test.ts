@@ -218,6 +218,6 @@ describe('-o', () => {
   });
 
   it('an unknown form names the known ones', () => {
-    expect(() => parseOutputFormat('xml')).toThrow(/want wide, yaml, json, name/);
+    expect(() => parseOutputFormat('xml')).toThrow(/expected wide, yaml, json, name/);
   });
 });

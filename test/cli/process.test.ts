@@ -82,7 +82,7 @@ describe('the gantry process', () => {
   it('a kubeconfig that is named and not there is said to be missing', async () => {
     expect(await run(['--kubeconfig', 'typo', 'get', 'jobs'])).toMatchObject({
       code: 2,
-      err: expect.stringMatching(/^error: --kubeconfig: there is no file "typo"\n/),
+      err: expect.stringMatching(/^error: --kubeconfig: file "typo" does not exist\n/),
     });
   });
 

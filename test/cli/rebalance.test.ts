@@ -15,10 +15,10 @@ it.each([
     'rebalance --for luck',
     '--for: unknown objective "luck"; expected one or more of room, spread, pack, even',
   ],
-  ['rebalance --for pack,even', '--for: pack and even undo each other'],
-  ['rebalance n1', 'gantry rebalance looks at all nodes'],
-  ['plan rebalance n1', 'plan rebalance looks at all nodes'],
-  ['rebalance -o json', '-o: want output format: json (requires --dry-run)'],
+  ['rebalance --for pack,even', '--for: pack and even are mutually exclusive'],
+  ['rebalance n1', 'gantry rebalance considers all nodes'],
+  ['plan rebalance n1', 'plan rebalance considers all nodes'],
+  ['rebalance -o json', '-o: only json is supported, and it requires --dry-run'],
 ])('%s is refused, and says why', async (words, why) => {
   const { code, err } = await line.gantry(words);
   expect(err).toContain(why);

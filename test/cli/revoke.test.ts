@@ -205,10 +205,10 @@ describe('a client certificate', () => {
   it('must be in the file that is named', async () => {
     await writeFile(join(directory, 'ca.crt'), authority.certPem);
     await writeKubeconfig(join(directory, 'token'), kubeconfigOf('t', configOf('static', first)));
-    const problems = { 'ca.crt': 'rotate-ca', token: 'has no client certificate', none: 'cannot be read' };
+    const problems = { 'ca.crt': 'rotate-ca', token: 'has no client certificate', none: 'cannot read' };
     for (const [file, problem] of Object.entries(problems))
       expect((await gantry('certificate', 'revoke', join(directory, file))).text).toContain(problem);
-    expect((await gantry('certificate', 'revoked')).text).toBe('No certificate is revoked.\n');
+    expect((await gantry('certificate', 'revoked')).text).toBe('No revoked certificates found.\n');
   });
 
   it('cannot be reinstated by a user who may only write ConfigMaps in kube-system', async () => {

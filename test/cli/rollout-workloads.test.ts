@@ -53,7 +53,7 @@ test.each(['deploy/web', 'ds/agent'])('%s has numbered versions, and goes back t
   const { out } = await line.gantry(`rollout history ${name}`);
   expect(out).toMatch(new RegExp(`REVISION.*\n1 .*${image}:1 +the first one\n2 .*${image}:2 +<none>\n$`));
   expect((await line.gantry(`rollout history ${name} --revision 1`)).out).toContain(`image: ${image}:1`);
-  expect((await line.gantry(`rollout undo ${name}`)).out).toMatch(/changed back to revision 1\n$/);
+  expect((await line.gantry(`rollout undo ${name}`)).out).toMatch(/rolled back to revision 1\n$/);
   const resource = (image === 'web' ? Deployment : DaemonSet) as Resource<Deployment | DaemonSet>;
   const changed = await line.cluster.client.get(resource, { namespace: 'default', name: image! });
   expect(changed.spec.template.spec.containers[0]!.image).toBe(`${image}:1`);
@@ -75,8 +75,8 @@ test('Deployments are paused, resumed and restarted; a paused one takes nothing 
 test.each([
   ['pause ds/agent', 'only Deployments can be paused'],
   ['pause job/web', 'spec.update.canary'],
-  ['status svc/web', 'services have no rollout'],
-  ['promote deploy/web', 'deployments have no canaries'],
+  ['status svc/web', 'services do not support rollouts'],
+  ['promote deploy/web', 'deployments do not support canaries'],
 ])('rollout %s is refused with a reason', async (words, reason) => {
   expect(await line.gantry(`rollout ${words}`)).toMatchObject({
     code: 2,

@@ -203,6 +203,6 @@ test('apply --wait fails when what it applied is changed back', async () => {
 test('only jobs have a rollout', async () => {
   expect(await line.gantry('rollout status node/n1')).toMatchObject({
     code: 2,
-    err: expect.stringContaining('nodes have no rollout'),
+    err: expect.stringContaining('nodes do not support rollouts'),
   });
 });

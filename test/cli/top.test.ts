@@ -35,7 +35,7 @@ describe('top', () => {
   it('shows nodes against what tasks may have of them', async () => {
     expect((await line.gantry('top nodes')).out).toBe(
       [
-        'NAME   CPU(cores)   CPU%   MEMORY(bytes)   MEMORY%   RESERVED    FORECAST   LENT',
+        'NAME   CPU(cores)   CPU%   MEMORY(bytes)   MEMORY%   RESERVED    FORECAST   RECLAIMED',
         'n1     250m         25%    64Mi            50%       200m,64Mi   80m,24Mi   0m,0Mi\n',
       ].join('\n'),
     );
@@ -67,10 +67,10 @@ describe('top', () => {
   });
 
   it.each([
-    ['an order it does not know', 'top nodes --sort-by age', /want cpu or memory/],
+    ['an order it does not know', 'top nodes --sort-by age', /expected cpu or memory/],
     ['a name and a selector', 'top nodes n1 -l a=b', /not both/],
     ['a node that is not there', 'top nodes none', /not found/],
-    ['a selection of nothing', 'top tasks -l a=b', /nothing was measured/],
+    ['a selection of nothing', 'top tasks -l a=b', /metrics are not available yet/],
   ])('refuses %s', async (_what, words, message) => {
     const { code, err } = await line.gantry(words);
     expect(code).not.toBe(0);
@@ -91,10 +91,10 @@ describe('top', () => {
     );
     expect((await line.gantry('top node n1 --from 1h --no-headers')).out).toMatch(/^n1 +250m /);
     expect((await line.gantry('top jobs')).err).toContain('no metrics found for any job in that time range');
-    expect((await line.gantry('top tasks --from 1h -l a=b')).err).toContain('by name alone');
-    expect((await line.gantry('top tasks --to 1h')).err).toContain('needs --from');
+    expect((await line.gantry('top tasks --from 1h -l a=b')).err).toContain('only be selected by name');
+    expect((await line.gantry('top tasks --to 1h')).err).toContain('requires --from');
     // Alone it tells of jobs, and this task has none.
-    expect((await line.gantry('top --from 1h')).err).toContain('nothing was measured of any job');
+    expect((await line.gantry('top --from 1h')).err).toContain('no metrics found for any job');
   });
 
   it('says why there is nothing where nothing can be measured', async () => {

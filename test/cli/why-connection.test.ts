@@ -34,7 +34,7 @@ test('names the rule that allows it, on the ports that the server declares', asy
 });
 
 test('names the policies that refuse it', async () => {
-  const refused = 'refused: db is selected by default/db, and no rule there names';
+  const refused = 'refused: db is selected by default/db, and none of their rules allows';
   expect((await line.gantry('why connection other db sql')).out).toContain(`${refused} default/other`);
   expect((await line.gantry('why connection web db 80')).out).toContain('port 80/TCP: refused');
   expect((await line.gantry('why connection 198.51.100.7 db.default 5432')).out).toContain(refused);

@@ -70,7 +70,7 @@ describe('hands on a running task', () => {
     ['a task that does not exist', ['gone-0-0', '--', 'ls'], 1, /"gone-0-0" not found/],
     ['a container it does not have', [task, '-c', 'other', '--', 'ls'], 1, /container other is not valid/],
     ['a task without a node', ['hello-2-0', '--', 'ls'], 1, /not bound to a node/],
-    ['no command', [task], 2, /say what to run/],
+    ['no command', [task], 2, /specify a command to run/],
   ])('exec in %s says so', async (_case, args, code, message) => {
     const { exitCode, stderr } = await cluster.gantry(['exec', ...args]);
     expect(exitCode).toBe(code);

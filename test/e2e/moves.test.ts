@@ -147,5 +147,5 @@ it('rebalance spreads a service over nodes that came later, and leaves no reques
   expect(nodes).toHaveLength(2);
   expect(new Set(nodes).size).toBe(2);
   expect((await answers()).refused).toBe(before.refused);
-  expect((await cluster.succeed('rebalance')).stdout).toContain('no move would gain anything');
+  expect((await cluster.succeed('rebalance')).stdout).toContain('no beneficial moves found');
 });

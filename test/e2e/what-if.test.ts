@@ -76,16 +76,16 @@ describe('what-if on a cluster of three nodes', () => {
         return stdout === node;
       });
     }
-    expect((await cluster.succeed('plan', ...manifest)).stdout).toBe('no new tasks, 3 stay as they are');
+    expect((await cluster.succeed('plan', ...manifest)).stdout).toBe('no new tasks, 3 unchanged');
   });
 
   it('says where the tasks of a node would go, and why a bound one is where it is', async () => {
     const node = (await cluster.succeed('get', 'task', 'web-0-0', '-o', 'jsonpath={.spec.nodeName}')).stdout;
     const { stdout } = await cluster.succeed('plan', 'drain', `node/${node}`);
-    expect(stdout).toMatch(/^without node n\d: (\d) of \1 tasks would go elsewhere$/m);
+    expect(stdout).toMatch(/^without node n\d: (\d) of \1 tasks would be rescheduled$/m);
     const all = await cluster.gantry(['plan', 'lose', 'n1', 'n2', 'n3']);
     expect(all.exitCode).toBe(2);
-    expect(all.stdout).toContain('0 of 3 tasks would go elsewhere, 3 would stay pending');
+    expect(all.stdout).toContain('0 of 3 tasks would be rescheduled, 3 would stay pending');
     expect((await cluster.gantry(['plan', 'lose', 'zone=nowhere'])).stderr).toContain(
       'no node has zone=nowhere',
     );

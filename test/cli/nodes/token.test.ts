@@ -14,7 +14,7 @@ afterAll(() => line.stop());
 test('without an authority that machines are told of, there is no token', async () => {
   const { code, err } = await line.gantry('token create');
   expect([code, err]).toEqual([1, expect.stringContaining('start the API server with --advertise-address')]);
-  expect((await line.gantry('token list')).out).toBe('ID   FOR   ENDS IN   DESCRIPTION\n');
+  expect((await line.gantry('token list')).out).toBe('ID   FOR   EXPIRES IN   DESCRIPTION\n');
 });
 
 test('a token is shown once, and listed without its secret', async () => {
@@ -28,11 +28,11 @@ test('a token is shown once, and listed without its secret', async () => {
   expect(code).toBe(0);
   const [id = '', secret = '', hash] = out.trim().split('.');
   expect(hash).toBe(keyHashOf(certPem));
-  expect(err).toBe('good for 24h, with: gantry join in-process --token TOKEN --server\n');
+  expect(err).toBe('Valid for 24h. Join with: gantry join in-process --token TOKEN --server\n');
   const list = await line.gantry('token list');
   expect(list.out).toMatch(new RegExp(`^${id} +servers +2[34]h +rack 7$`, 'm'));
   expect(list.out).not.toContain(secret);
-  expect((await line.gantry(['token', 'delete', id, 'abcdef'])).err).toContain('there is no token abcdef');
+  expect((await line.gantry(['token', 'delete', id, 'abcdef'])).err).toContain('token abcdef not found');
   const { items } = await line.cluster.client.list(Secret, { namespace: 'kube-system' });
   expect(items).toEqual([]);
 });

@@ -64,12 +64,12 @@ describe('JSONPath', () => {
   });
 
   it.each([
-    ['{.items[}', /wanted an index/],
-    ['{.items', /wanted '}'/],
-    ['{range .items[*]}{.metadata.name}', /wanted \{end\}/],
+    ['{.items[}', /expected an index/],
+    ['{.items', /expected '}'/],
+    ['{range .items[*]}{.metadata.name}', /expected \{end\}/],
     ['{end}', /no \{end\} outside/],
-    ['{.items[?(@.a==)]}', /wanted|found/],
-    ['{"open}', /wanted '"'/],
+    ['{.items[?(@.a==)]}', /expected|found/],
+    ['{"open}', /expected '"'/],
   ])('%s is refused', (template, message) => {
     expect(() => renderTemplate(template, list)).toThrow(UsageError);
     expect(() => renderTemplate(template, list)).toThrow(message);

@@ -124,6 +124,6 @@ it('names a service that would gain by a move and may not surge', async () => {
     code: 0,
     out:
       '0 moves (room, spread)\n' +
-      'job default/web moves only with --allow-gaps, as spec.update.maxSurge is 0; to gain: job/web has 2 of its 2 tasks on n1; after the move, 1\n',
+      'job default/web can only be moved with --allow-gaps, because spec.update.maxSurge is 0; benefit: job/web has 2 of its 2 tasks on n1; after the move, 1\n',
   });
 });

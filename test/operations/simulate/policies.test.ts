@@ -49,7 +49,7 @@ test('tasks that fit on no machine are left out and named, and make no policy be
     traceFile: fileWith('some.csv', `${head}0,99,1Gi,9000\n0,1,1Gi,9000\n3600,1,1Gi,60\n`),
   });
   expect(text).toContain(': 2 tasks, excluding 1 that fit on no machine');
-  expect(text).toMatch(/^no less is possible +1\.0$/m);
+  expect(text).toMatch(/^lower bound +1\.0$/m);
   const traceFile = fileWith('none-fits.csv', `${head}0,99,1Gi,60\n`);
   await expect(said({ traceFile })).rejects.toThrow(/no task fits on any of the machines/);
 });

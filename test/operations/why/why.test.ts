@@ -49,5 +49,5 @@ test('of a job in a queue, they are told what the queue has said', async () => {
   const conditions = [{ type: 'Admitted', status: 'False', reason: 'Full', message, lastTransitionTime }];
   const body = { status: { conditions } };
   await cluster.client.patch(Job, job.metadata, { type: 'merge', body }, { subresource: 'status' });
-  expect(await told(Job.kind, 'training')).toBe(`job default/training waits: ${message}\n`);
+  expect(await told(Job.kind, 'training')).toBe(`job default/training is waiting: ${message}\n`);
 });
