@@ -1,4 +1,4 @@
-/** From the path and the verb of a request to the function that answers it. */
+/** Routes a resource request to its handler by path and verb. */
 import { names } from '../kinds/names.ts';
 import { type Backend, type Call, checkScope } from './call.ts';
 import { answerComponents, isComponentsPath } from './computed/component-statuses.ts';
@@ -20,18 +20,18 @@ export type Handler = () => Promise<ApiResponse>;
 
 export interface RouteOptions {
   backend: Backend;
-  /** Answers one of the requests that came as one. */
+  /** Handles one sub-request of a transaction. */
   handlePart(backend: Backend, part: ApiRequest): Promise<ApiResponse>;
 }
 
-/** Of gantry.dev/v1: many writes in one request. */
+/** The gantry.dev/v1 endpoints that perform many writes in one request. */
 const bulkVerbs: Record<string, (options: RouteOptions, request: ApiRequest) => Promise<ApiResponse>> = {
   plans: ({ backend }, request) => postPlan(backend, jsonBody({ request })),
   transactions: ({ backend, handlePart }, request) =>
     postTransaction(backend, request, { body: jsonBody({ request }), handle: handlePart }),
 };
 
-/** Throws ApiError NotFound or MethodNotAllowed if there is none. */
+/** Returns the handler for a request. Throws ApiError NotFound or MethodNotAllowed if there is none. */
 export function route(
   options: RouteOptions,
   details: Omit<Call, 'backend' | 'served' | 'warnings'>,
@@ -49,7 +49,7 @@ export function route(
   const resource = isBinding ? names.Pod.plural : path.resource;
   const served = backend.kinds.byPlural(path.group, path.version, resource) ?? computedKind(path, verb);
   if (!served) throw noSuchResource();
-  // Spelled out: for a spread, V8 takes longer than for all the rest of this function.
+  // List the fields explicitly: in V8, an object spread takes longer than the rest of this function.
   const { user, audit } = details;
   serveEndpoints(backend, details);
   const call: Call = { backend, served, path, verb, query, user, request, warnings: [], audit };
@@ -63,7 +63,9 @@ export function route(
   return () => (path.group === names.BatchJob.group ? orNamesake(call, handle) : handle(call));
 }
 
-/** The older way to bind: the name of the Pod is in the body. */
+/**
+ * Returns the handler for the legacy `bindings` resource, which takes the Pod's name from the request body.
+ */
 function bindingVerb({ path, verb }: Call): typeof bindNamed | 'no such verb' {
   return verb === 'create' && path.name === undefined ? bindNamed : 'no such verb';
 }

@@ -1,5 +1,5 @@
 /**
- * The API server: puts its parts together and runs them. Stateless over the store; any number may run.
+ * Assembles and runs the API server. All state is in the store, so any number of servers can run at once.
  *
  *   const server = createApiServer({ store, kinds: builtinKinds, authenticator, logger });
  *   await server.start();
@@ -72,55 +72,67 @@ import { StorageLimits, type StorageSettings } from './writes/storage-limits.ts'
 
 export interface ApiServerOptions {
   store: Store;
-  /** If the store is etcd: for reports about its members. */
+  /** The etcd endpoints, used to report on etcd members. Unset if the store is not etcd. */
   etcd?: EtcdEndpoints | undefined;
   kinds: readonly AnyKind[];
   authenticator: Authenticator;
-  /** Whose tokens are good beside the cluster's own. */
+  /** External issuers whose tokens are accepted in addition to the cluster's own. */
   issuers?: TokenIssuers;
   logger: Logger;
   clock?: Clock;
   random?: Random;
-  /** How to reach node agents, for logs. */
+  /** The client for node agents, used for requests such as logs. */
   nodeClient?: NodeClient;
   audit?: AuditLog;
-  /** The policy in force, asked for each request; absent: the default policy. */
+  /** Returns the current audit policy; called for each request. If unset, the default policy applies. */
   auditPolicy?: () => AuditPolicy;
   /** How many requests tenants may have in flight. */
   capacities?: Capacities;
-  /** How much of the store a namespace may take. */
+  /** The per-namespace limits on stored bytes and write rate. */
   storage?: StorageSettings;
-  /** What tokens of service accounts are signed with. */
+  /** The keys that sign service account tokens. */
   tokenKeys?: TokenKeys;
-  /** Called when a rotation replaces them; absent: the new keys end with this server. */
+  /** Persists the token keys after a rotation. If unset, new keys are lost when the server stops. */
   saveTokenKeys?: SaveTokenKeys;
-  /** What Secrets are encrypted with; absent: they are stored in plain. */
+  /** The keys that encrypt Secrets at rest. If unset, Secrets are stored unencrypted. */
   secretKeys?: KeyRing;
-  /** Range of the services' addresses, or with a comma one of each IP family; must be no one else's. Default 10.96.0.0/16. */
+  /**
+   * The CIDR range for Service IPs, or one range per IP family separated by a comma. Must not overlap other
+   * networks. Defaults to 10.96.0.0/16.
+   */
   serviceCidr?: string;
-  /** Sends writes that come together as one transaction: for stores that cost a round trip each. */
+  /**
+   * Whether to batch concurrent writes into one transaction. Useful when each write costs a network round
+   * trip.
+   */
   batchWrites?: boolean;
-  /** The Unix socket of the dashboard that is to answer `/ui`. */
+  /** The Unix socket of the dashboard process that serves `/ui`. */
   dashboardSocket?: string | undefined;
-  /** Its own certificates, PEM by name of the file: their end is announced. */
+  /** Returns the server's own PEM certificates by file name, so that it can warn before they expire. */
   ownCertificates?: () => Readonly<Record<string, string>>;
 }
 
 export interface ApiServer {
   /** Resolves when the caches are filled and the initial objects exist. */
   start(): Promise<void>;
-  /** Answers one request, without any transport. Never rejects. */
+  /** Handles one request in-process. Never rejects. */
   handle(request: ApiRequest): Promise<ApiResponse>;
-  /** Opens the listener; resolves when it accepts. */
+  /** Starts the HTTPS listener. Resolves when it accepts connections. */
   listen(options: ListenOptions): Promise<Listener>;
   /**
-   * Leads the Service `kubernetes` to this server, under an address that nodes and tasks reach, until it is closed, and
-   * tells strangers the cluster's authority (PEM).
+   * Adds this server to the `kubernetes` Service until it is closed, using an address that nodes and tasks
+   * can reach. Also publishes the cluster CA (PEM) in the public cluster-info ConfigMap.
    */
   advertise(own: ApiServerAddress, authority?: () => string): void;
-  /** Looks after APIServices until it is closed. `clientCa`: PEM of the authority of the cluster's users. */
+  /**
+   * Reconciles APIServices until the server is closed. `clientCa` is the PEM certificate of the CA that signs
+   * client certificates.
+   */
   aggregate(clientCa: string): void;
-  /** Ends: not ready, no new connections, watches ended cleanly, requests under way finished. Leaves the store open. */
+  /**
+   * Shuts down gracefully: fails readiness, closes watches, stops accepting connections and waits for
+   * in-flight requests. Does not close the store.
+   */
   close(): Promise<void>;
 }
 
@@ -217,7 +229,10 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   };
 }
 
-/** Clients that go to another server when one is gone say which they know, and are told when there are others. */
+/**
+ * Supports client failover: a client sends the API servers that it knows in a header, and receives the
+ * current list if it differs.
+ */
 function tellServers({ headers }: ApiRequest, response: ApiResponse, servers: readonly string[]): void {
   const known = headers[serversHeader];
   const text = servers.join(' ');
@@ -225,7 +240,10 @@ function tellServers({ headers }: ApiRequest, response: ApiResponse, servers: re
   response.headers[serversHeader] = text;
 }
 
-/** Bootstrap tokens are for this API alone. */
+/**
+ * Authenticates service account and bootstrap tokens. Bootstrap tokens are valid only for the API server's
+ * own audience.
+ */
 function tokenUsers(backend: Backend): Parameters<typeof withTokens>[1] {
   return (token, audience = tokenAudience) =>
     backend.tokens.userOf(token, audience) ??
@@ -254,7 +272,7 @@ function createBackend(options: ApiServerOptions): Backend {
   const grants = new Grants(cache);
   const storage = new StorageLimits({ cache, grants, clock }, options.storage);
   const history = new HistoryTrimmer({ store: stored, clock, logger });
-  // Alone: it writes down the last of it while the server ends.
+  // The journal bypasses write batching, because it flushes its last entries during shutdown.
   const journal = new Journal({ store, writes: expiry.over(store), expiry, clock, logger });
   return {
     store,
@@ -298,7 +316,10 @@ function createBackend(options: ApiServerOptions): Backend {
   };
 }
 
-/** What Secrets pass through, and who looks after its keys. */
+/**
+ * Wraps the store to encrypt Secrets and creates the key manager. Returns the plain store if no keys are
+ * configured.
+ */
 function sealing(
   { store: stored, secretKeys: keys, logger }: ApiServerOptions,
   { clock, nodeClient }: Pick<Backend, 'clock' | 'nodeClient'>,

@@ -1,6 +1,6 @@
 /**
- * The messages of Kubernetes' protobuf that requests may bring, with the field numbers of its generated.proto
- * files (1.33). Those of further kinds are in api/kinds/messages, where the notation is explained.
+ * The Kubernetes protobuf messages that requests can contain, with field numbers from the generated.proto
+ * files of Kubernetes 1.33. api/kinds/messages has the messages of other kinds and explains the notation.
  */
 export const protobufMessages = `
 Pod: 1 metadata ObjectMeta, 2 spec PodSpec, 3 status PodStatus

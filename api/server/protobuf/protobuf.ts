@@ -1,4 +1,4 @@
-/** The protobuf wire format, as little as is needed: length-delimited fields written, any message read. */
+/** A minimal protobuf wire format codec. It can read any message, but writes only length-delimited fields. */
 import { ApiError } from '../../meta/api-error.ts';
 
 /** Field number and content: text, bytes or an embedded message. */
@@ -23,7 +23,7 @@ function varint(value: number): Buffer {
   return Buffer.from(bytes);
 }
 
-/** A field as it was read: a number for varints, bytes for everything with a length. */
+/** A decoded field. The value is a bigint for a varint, and bytes for all other wire types. */
 export interface ReadField {
   number: number;
   value: bigint | Buffer;
@@ -31,7 +31,10 @@ export interface ReadField {
 
 const maxFields = 50_000;
 
-/** The fields of a message in their order. Throws ApiError BadRequest when the bytes are no message. */
+/**
+ * Returns the fields of a message in wire order. Throws ApiError BadRequest if the bytes are not a valid
+ * message.
+ */
 export function readMessage(bytes: Buffer): ReadField[] {
   const reader = new Reader(bytes);
   const fields: ReadField[] = [];
@@ -74,7 +77,7 @@ class Reader {
     }
   }
 
-  /** Two's complement of 64 bits, as int64 and int32 are written. */
+  /** Reads a varint as a signed 64-bit integer, which is how both int32 and int64 are encoded. */
   #varint(): bigint {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {

@@ -1,5 +1,6 @@
-/** What every cluster has from its first moment: its namespaces, Borg's priority bands, a
- * class of volumes, one of ingresses and one of gateways, and roles for its users.
+/**
+ * Creates the objects that every cluster starts with: the system namespaces, a PriorityClass for each
+ * priority band, the default StorageClass, IngressClass and GatewayClass, and the default RBAC roles.
  */
 
 import { rangeText } from '../../../lib/ip-address.ts';
@@ -38,7 +39,7 @@ import type { Backend } from '../call.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { validateObject } from '../objects/object-validation.ts';
 
-/** Creates what is missing; leaves what exists as it is. */
+/** Creates the initial objects that are missing, and updates the default ClusterRoles and the ServiceCIDR. */
 export async function createInitialObjects(backend: Backend): Promise<void> {
   for (const name of [defaultNamespace, systemNamespace, nodeLeaseNamespace, publicNamespace])
     await ensureObject(backend, names.Namespace, { metadata: { name } });
@@ -69,7 +70,10 @@ export async function createInitialObjects(backend: Backend): Promise<void> {
   await ensureObject(backend, names.RoleBinding, strangersBinding);
 }
 
-/** A cluster may get addresses of another IP family beside those that it has. */
+/**
+ * Adds the second IP family's range to the default ServiceCIDR when a single-stack cluster becomes
+ * dual-stack.
+ */
 async function tellSecondRange({ kinds, objects }: Backend, cidrs: readonly string[]): Promise<void> {
   const { group, version, plural } = names.ServiceCIDR;
   const served = kinds.byPlural(group, version, plural);
@@ -86,7 +90,10 @@ async function tellSecondRange({ kinds, objects }: Backend, cidrs: readonly stri
     );
 }
 
-/** Rules of an older server know nothing of newer kinds. Whoever has made the role their own says so in the annotation. */
+/**
+ * Updates a default ClusterRole, because the rules written by an older server do not cover newer kinds. Skips
+ * roles whose autoupdate annotation is "false".
+ */
 async function renewRole(
   { kinds, objects }: Backend,
   { metadata: { name }, ...renewal }: (typeof defaultRoles)[number],
@@ -100,7 +107,7 @@ async function renewRole(
   });
 }
 
-/** Creates the object, unless there is one of its name. */
+/** Creates the object unless one with the same name exists. */
 export async function ensureObject(
   { kinds, cache, objects, clock, random }: Backend,
   { group, version, plural }: Pick<AnyKind, 'group' | 'version' | 'plural'>,
@@ -120,7 +127,7 @@ export async function ensureObject(
   try {
     await objects.create(served.kind, object, { dryRun: false });
   } catch (error) {
-    // Another server of the same cluster started at the same moment.
+    // Ignore AlreadyExists: another API server may have created the object concurrently.
     if (!hasReason(error, 'AlreadyExists')) throw error;
   }
 }

@@ -1,4 +1,7 @@
-/** Says in time that certificates end: once an hour in the log, and as events of the nodes they are of, or of the cluster. */
+/**
+ * Warns hourly about certificates that expire soon, in the log and in an Event on the affected Node or on the
+ * system namespace.
+ */
 import { createHash } from 'node:crypto';
 import { Loop } from '../../../lib/loop.ts';
 import { defaultNamespace, names, systemNamespace } from '../../kinds/names.ts';
@@ -7,7 +10,7 @@ import type { Backend } from '../call.ts';
 import { groupNames, nodeNameOf } from '../user.ts';
 import { ensureObject } from './bootstrap.ts';
 
-/** An event lasts as long. */
+/** Matches the one-hour lifetime of an Event. */
 const intervalMs = 3_600_000;
 const component = 'gantry-apiserver';
 

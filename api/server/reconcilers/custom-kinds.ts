@@ -1,10 +1,10 @@
 /**
- * Custom kinds at run time: watches the definitions in the watch cache, serves the kinds of those that are
- * established, writes their statuses, and empties those that are being deleted.
+ * Reconciles CustomResourceDefinitions: watches them in the watch cache, serves the kinds of established
+ * CRDs, updates CRD statuses, and deletes the objects of terminating CRDs.
  *
- * Invariant: a kind is served here exactly while the cache holds its definition with Established=True, so
- * all API servers of a cluster come to serve the same. Whoever learns of a definition's state from this
- * server finds its kinds served.
+ * Invariant: a kind is served exactly while the cache holds its CRD with Established=True, so all API servers
+ * converge on the same kinds. A client that sees the CRD as established on this server can use its kinds
+ * immediately.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -25,11 +25,11 @@ import type { Change } from '../writes/proposal.ts';
 import { decideDefinitions, isEstablished, type SeenDefinition } from './decide-definitions.ts';
 
 const idleMs = 60_000;
-/** Between two looks at objects that finalizers hold. */
+/** How often to recheck a terminating CRD whose objects are blocked by finalizers. */
 const emptyingMs = 200;
 
 interface Served {
-  /** What the kinds were made of. */
+  /** A fingerprint of the CRD from which the kinds were built, used to detect changes. */
   origin: string;
   kinds: AnyKind[];
 }
@@ -58,7 +58,7 @@ export class CustomKinds {
     });
   }
 
-  /** Serves what the cache, which is filled, has established. */
+  /** Starts serving the established CRDs. The cache must already be synced. */
   start(): void {
     if (!this.#definitionKind) return;
     this.#unsubscribe = this.#cache.subscribe({
@@ -107,7 +107,7 @@ export class CustomKinds {
     for (const kind of served.kinds) kinds.put(kind);
   }
 
-  /** One turn: statuses of all definitions, then the next step for each that is being deleted. */
+  /** Runs one reconcile: updates the status of every CRD and continues the cleanup of terminating CRDs. */
   async #settle(signal: AbortSignal): Promise<number | undefined> {
     const { cache, clock } = this.#backend;
     await cache.waitUntilCurrent();
@@ -127,7 +127,10 @@ export class CustomKinds {
     return isEmptying ? emptyingMs : undefined;
   }
 
-  /** Changes the definition as it was seen; one that others changed comes back by its event. */
+  /**
+   * Updates a CRD only if it is unchanged since it was read. Otherwise its watch event triggers another
+   * reconcile.
+   */
   async #change(
     { metadata }: CustomResourceDefinition,
     change: (current: AnyObject) => AnyObject,
@@ -147,14 +150,18 @@ export class CustomKinds {
     );
   }
 
-  /** Deletes the objects; when none is left, lets the definition go. True when it did. A built-in kind keeps them. */
+  /**
+   * Deletes the objects of a terminating CRD. When none remain, removes the CRD's finalizer and returns true.
+   * The objects of a built-in kind are not deleted.
+   */
   async #empty(definition: CustomResourceDefinition): Promise<boolean> {
     const { cache, objects, clock } = this.#backend;
     if (isBuiltIn(definition)) {
       await this.#change(definition, withoutHold);
       return true;
     }
-    // Deletion changes only metadata, so each object stays in its version: the webhook is often uninstalled by now.
+    // Skip version conversion: deletion changes only metadata, and the conversion webhook is often already
+    // uninstalled.
     const { storageVersion: _version, conversion: _conversion, ...kind } = storedKind(definition);
     const { keys } = cache.kind(kind);
     if (keys.length === 0) {
@@ -176,7 +183,7 @@ function definitionOf(object: CachedObject): CustomResourceDefinition {
   return object.parse() as unknown as CustomResourceDefinition;
 }
 
-/** Everything about a definition that its kinds are made of. */
+/** Returns a fingerprint of all CRD fields that affect the served kinds. */
 function originOf({ metadata, spec, status }: CustomResourceDefinition): string {
   return JSON.stringify([
     metadata.uid,

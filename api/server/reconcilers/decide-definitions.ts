@@ -1,7 +1,7 @@
 /**
- * Which names a definition gets, and what its status says about it. Names of a group are given once: to
- * the built-in kinds, then to whoever has them already, then in the order of creation. Pure, and the same
- * on every API server that sees the same definitions.
+ * Computes the accepted names and status of each CustomResourceDefinition. A name can be used only once per
+ * API group: built-in kinds come first, then established CRDs, then other CRDs in creation order. Pure
+ * functions, so all API servers reach the same result.
  */
 
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
@@ -13,11 +13,11 @@ type Status = NonNullable<CustomResourceDefinition['status']>;
 
 export interface SeenDefinition {
   definition: CustomResourceDefinition;
-  /** Of its latest write. */
+  /** The store revision of the CRD's last write. */
   revision: number;
 }
 
-/** The status each definition is to have, by name. */
+/** Returns the desired status of each CRD, keyed by CRD name. */
 export function decideDefinitions(
   seen: readonly SeenDefinition[],
   builtin: readonly AnyKind[],
@@ -36,7 +36,7 @@ export function decideDefinitions(
 }
 
 function builtInStatus({ spec, status = {} }: CustomResourceDefinition, nowMs: number): Status {
-  const message = 'the kind is built in: this definition changes nothing';
+  const message = 'the kind is built in, so this CustomResourceDefinition has no effect';
   const conditions = [
     { type: 'NamesAccepted', status: 'True', reason: 'BuiltIn', message } as const,
     { type: 'Established', status: 'True', reason: 'BuiltIn', message } as const,
@@ -57,7 +57,7 @@ export function isEstablished({ status }: CustomResourceDefinition): boolean {
   return isConditionTrue(status?.conditions, 'Established');
 }
 
-/** Names in use, per group: of resources (plural, singular, short), and of kinds. */
+/** Tracks the resource names (plural, singular and short) and kind names in use in each API group. */
 class TakenNames {
   readonly #resources = new Set<string>();
   readonly #kinds = new Set<string>();
@@ -107,7 +107,10 @@ function statusOf(definition: CustomResourceDefinition, taken: TakenNames, nowMs
   };
 }
 
-/** What is asked for and free; for what is not free, what was had before. */
+/**
+ * Accepts each requested name that is not in use. For a conflicting name, an established CRD keeps its
+ * previously accepted name.
+ */
 function acceptNames(
   { spec: { group, names }, status }: CustomResourceDefinition,
   taken: TakenNames,
@@ -158,5 +161,5 @@ const terminating: NewCondition = {
   type: 'Terminating',
   status: 'True',
   reason: 'InstanceDeletionInProgress',
-  message: 'its objects are being deleted',
+  message: 'the custom resources of this definition are being deleted',
 };

@@ -1,6 +1,7 @@
 /**
- * Where programs of the cluster find the API: the Service `kubernetes` in namespace `default`, whose address is the first
- * of the service range. Apart from what keeps it (kubernetes-service.ts), for those who make the servers' certificates.
+ * The names and address of the `kubernetes` Service in the `default` namespace, through which in-cluster
+ * clients reach the API. It has the first address of the service range. This file is separate from the
+ * reconciler (kubernetes-service.ts) so that certificate generation can import it.
  */
 import { type AddressRange, addressText } from '../../../lib/ip-address.ts';
 
@@ -11,7 +12,10 @@ export function kubernetesServiceAddress({ base }: AddressRange): string {
   return addressText(base + 1n);
 }
 
-/** What a certificate must be valid for. `zones` are the last parts of the cluster's names, such as `cluster.local`. */
+/**
+ * Returns the host names and addresses that an API server's certificate must cover. `zones` are the cluster
+ * DNS domains, such as `cluster.local`.
+ */
 export function kubernetesServiceHosts(ranges: readonly AddressRange[], zones: readonly string[]): string[] {
   const inCluster = `${kubernetesServiceName}.default.svc`;
   return [

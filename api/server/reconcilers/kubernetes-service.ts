@@ -1,9 +1,10 @@
 /**
- * Keeps the Service `kubernetes`, its EndpointSlice, and what strangers are told of the cluster. Every API server registers its
- * address in the store under a lease, and writes the addresses of all that are registered into the slice.
+ * Maintains the `kubernetes` Service, its EndpointSlice and the public cluster-info ConfigMap. Each API
+ * server registers its address in the store under a lease, and writes all registered addresses to the
+ * EndpointSlice.
  *
- * Invariant: both follow from what is registered alone, so servers of one store write the same, and one that died
- * is left out when its lease has run out.
+ * Invariant: the contents depend only on the registrations, so all API servers write the same values. A
+ * crashed server is removed when its lease expires.
  */
 
 import {
@@ -34,9 +35,9 @@ import type { Change } from '../writes/proposal.ts';
 import { ensureObject } from './bootstrap.ts';
 import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-service-names.ts';
 
-/** Where an API server is reached from nodes and tasks. */
+/** The address at which nodes and tasks reach an API server. */
 export interface ApiServerAddress {
-  /** Of an IP family that services have addresses of. */
+  /** An IP address in the family of one of the service ranges. */
   address: string;
   port: number;
 }
@@ -56,7 +57,7 @@ export class KubernetesService {
   #leaseId: number | undefined;
   #servers: readonly string[] = [];
 
-  /** `authority`: PEM of who signs the servers' certificates. */
+  /** `authority` returns the PEM certificate of the CA that signs the API servers' certificates. */
   constructor(backend: Backend, own: ApiServerAddress, authority?: () => string) {
     const { clock, logger } = backend;
     this.#backend = backend;
@@ -67,7 +68,7 @@ export class KubernetesService {
     this.#loop = new Loop({ name: 'kubernetes-service', step, intervalMs, backoff, clock, logger });
   }
 
-  /** URLs of all API servers that live, in a fixed order; none until the first look. */
+  /** The sorted URLs of all live API servers. Empty until the first reconcile. */
   get servers(): readonly string[] {
     return this.#servers;
   }
@@ -76,7 +77,10 @@ export class KubernetesService {
     this.#loop.start();
   }
 
-  /** The others take it out of the slice when they next look. */
+  /**
+   * Stops the loop and revokes this server's lease. The other servers remove it from the EndpointSlice on
+   * their next reconcile.
+   */
   async stop(): Promise<void> {
     await this.#loop.stop();
     if (this.#leaseId !== undefined) await this.#backend.store.revokeLease(this.#leaseId).catch(() => {});
@@ -148,7 +152,7 @@ export class KubernetesService {
     }));
   }
 
-  /** One that is as it should be is not written. */
+  /** Applies `change` to an object. Nothing is written if the object is unchanged. */
   async #change(
     { group, version, plural }: KindNames,
     { namespace, name }: typeof metadata,
@@ -179,7 +183,10 @@ function addressTypeOf({ endpoints: [first] }: Wanted): EndpointSlice['addressTy
   return familyNames[familyOf(first?.addresses[0] ?? '') ?? 4];
 }
 
-/** A slice has one port for all: that of the server that came last, and those that share it. */
+/**
+ * Returns the endpoints and port of the EndpointSlice. All endpoints share one port, so this uses the port of
+ * the most recently registered server and omits servers with other ports.
+ */
 function endpointsOf(registered: readonly KeyValue[]): Wanted {
   const newestFirst = [...registered].sort((left, right) => right.modRevision - left.modRevision);
   const servers = newestFirst.map(({ value }) => JSON.parse(value.toString()) as ApiServerAddress);

@@ -10,7 +10,10 @@ import { formatMebibytes } from '../../meta/quantity.ts';
 import type { Backend } from '../call.ts';
 import { storageLimitsKey } from '../objects/keys.ts';
 
-/** The marker is written last, so a server that dies midway leaves the rest to the next one. */
+/**
+ * Raises the limits once per cluster. The completion marker is written last, so if the server crashes midway,
+ * the next one finishes the work.
+ */
 export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
   const { store, cache, kinds, objects, storage, logger } = backend;
   const served = kinds.byPlural(names.Namespace.group, names.Namespace.version, names.Namespace.plural);
@@ -35,7 +38,7 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
   });
 }
 
-/** A limit that an administrator has set stays. */
+/** Adds the storage limit annotation, unless an administrator has already set one. */
 function withLimit(namespace: AnyObject, limit: string): AnyObject {
   const annotations = { [storageLimitAnnotation]: limit, ...namespace.metadata.annotations };
   return { ...namespace, metadata: { ...namespace.metadata, annotations } };

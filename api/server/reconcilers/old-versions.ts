@@ -16,9 +16,12 @@ export interface PastBounds {
 
 const usualBounds: PastBounds = { perObject: 50, bytes: 256 << 20 };
 const intervalMs = 3_600_000;
-/** After this much new history it does not wait for the interval: an hour of fast writes could fill the store. */
+/**
+ * After this many bytes of new history, trimming runs immediately, because an hour of heavy writes could fill
+ * the store.
+ */
 const earlyAfterBytes = 128 << 20;
-/** etcd takes 128 operations at a time unless told otherwise. */
+/** The number of deletes per transaction. etcd allows 128 operations by default. */
 const removedAtOnce = 100;
 
 type Backing = Pick<Backend, 'store' | 'clock' | 'logger'>;
@@ -80,7 +83,10 @@ export async function removeOldVersions(
   }
 }
 
-/** From which revision on there is room for all; undefined: for all there are. */
+/**
+ * Returns the oldest revision to retain so that the versions fit in `mostBytes`, or undefined if all of them
+ * fit.
+ */
 function oldestWithin(kept: Kept[], mostBytes: number): Revision | undefined {
   let bytes = 0;
   for (const { revision, bytes: more } of kept.sort((left, right) => right.revision - left.revision)) {
@@ -90,7 +96,7 @@ function oldestWithin(kept: Kept[], mostBytes: number): Revision | undefined {
   return undefined;
 }
 
-/** What is kept of one object after another. */
+/** Yields the stored history, grouped by object. */
 async function* objectsOf(store: Backing['store']): AsyncGenerator<KeyValue[]> {
   let versions: KeyValue[] = [];
   for await (const version of allUnder(store, versionPrefix)) {

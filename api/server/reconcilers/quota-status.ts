@@ -1,6 +1,6 @@
 /**
- * Says in the status of every ResourceQuota what is used of it. All API servers count the same, so whoever comes second finds
- * nothing to change.
+ * Updates the usage in the status of every ResourceQuota. All API servers compute the same values, so only
+ * the first one has to write.
  */
 
 import type { Timer } from '../../../lib/clock.ts';
@@ -17,7 +17,7 @@ import type { KindCache } from '../watch/kind-cache.ts';
 import type { Change } from '../writes/proposal.ts';
 
 const idleMs = 60_000;
-/** Changes that come together are one write. */
+/** The debounce delay that combines a burst of changes into one status write. */
 const gatherMs = 200;
 
 export class QuotaStatus {

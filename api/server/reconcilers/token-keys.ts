@@ -1,10 +1,13 @@
 /**
- * Servers that sign service accounts' tokens with keys of their own: each says in the store by which public key its tokens are
- * known, and until when there may be any, and takes those of all others. The private keys never leave their machines.
+ * Shares service account token keys between API servers. Each server signs tokens with its own key, publishes
+ * the public key and the latest possible token expiry in the store, and accepts the keys of all other
+ * servers. Private keys never leave their machines.
  *
- * In a rotation (api/kinds/access/rotations.ts), each server generates a new key and publishes it beside its former ones.
+ * During a rotation (api/kinds/access/rotations.ts), each server generates a new key and publishes it along
+ * with its previous keys.
  *
- * Invariant: a server has one entry there. One that comes back with other keys has ended all tokens of the earlier ones.
+ * Invariant: each server has one entry. If it restarts with different keys, all tokens signed with the old
+ * keys become invalid.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Loop } from '../../../lib/loop.ts';
@@ -21,15 +24,18 @@ import { tokenKeyKey, tokenKeyPrefix } from '../objects/keys.ts';
 import type { ApiServerAddress } from './kubernetes-service.ts';
 
 interface PublishedKey {
-  /** PEM. */
+  /** The PEM-encoded public key. */
   publicKey: string;
   untilMs: number;
-  /** PEM of its earlier keys, and the rotation that generated `publicKey`. Earlier versions wrote neither. */
+  /**
+   * The server's previous public keys (PEM), and the ID of the rotation that generated `publicKey`. Older
+   * Gantry versions write neither field.
+   */
   former?: string[];
   rotation?: number;
 }
 
-/** Stores a server's keys for its next start. */
+/** Persists an API server's token keys so that they survive a restart. */
 export type SaveTokenKeys = (keys: TokenKeys) => Promise<void>;
 
 const intervalMs = 30_000;
@@ -80,7 +86,7 @@ export class TokenKeyExchange {
     const data = cache.kind(names.ConfigMap).get(credentialsKey)?.fact(dataOf);
     const rotation = entryIn<TokenKeyRotation>(data, tokenKeyRotation.key);
     const keys = await this.#rotated(rotation);
-    // The other servers learn of a key before it signs anything.
+    // Publish a new key before signing with it, so that the other servers can verify its tokens.
     await this.#publish(
       items.find(({ key }) => key === this.#key),
       keys,
@@ -94,7 +100,10 @@ export class TokenKeyExchange {
       await store.transact({ compares: [{ key, modRevision }], operations: [{ type: 'delete', key }] });
   }
 
-  /** The keys that the rotation asks for, saved; the present ones when they cannot be saved. */
+  /**
+   * Generates and saves the keys that the rotation requires. Returns the current keys if no change is needed
+   * or saving fails.
+   */
   async #rotated(rotation: TokenKeyRotation | undefined): Promise<TokenKeys> {
     const { tokens, logger } = this.#backend;
     const { keys } = tokens;
@@ -134,7 +143,7 @@ export class TokenKeyExchange {
     );
   }
 
-  /** The first tokens of a new server are good everywhere at once. */
+  /** Watches the published keys, so that this server accepts a new server's tokens immediately. */
   #follow(fromRevision: number): void {
     this.#watch ??= this.#backend.store.watch(tokenKeyPrefix, fromRevision, {
       onEvents: () => this.#loop.wake(),
@@ -145,7 +154,10 @@ export class TokenKeyExchange {
     });
   }
 
-  /** For two hours at least, and written anew when one is left: most tokens are good for one. */
+  /**
+   * Publishes this server's public keys for at least two hours, and renews the entry when one hour remains.
+   * Most tokens are valid for one hour.
+   */
   async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
     const { store, tokens, clock } = this.#backend;
     const [{ lastEndMs }, nowMs] = [tokens, clock.now()];
@@ -170,7 +182,7 @@ function dataOf({ data }: AnyObject): RecordData | undefined {
   return data as RecordData | undefined;
 }
 
-/** Whether the rotation asks nothing more of a server with these keys. */
+/** Returns whether these keys already satisfy the rotation. */
 function isCurrent({ rotation: own, former }: TokenKeys, { id, oldestAccepted }: TokenKeyRotation): boolean {
   return own === id && (!former || oldestAccepted < id);
 }

@@ -1,4 +1,7 @@
-/** Objects and lists as answers, in the form the client asked for. Plain JSON goes out as cached bytes. */
+/**
+ * Builds responses for objects and lists in the format that the client requested. Plain JSON is sent directly
+ * from the cached bytes.
+ */
 
 import type { Clock } from '../../../lib/clock.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
@@ -9,7 +12,7 @@ import type { ServedKind } from '../objects/kind-table.ts';
 import { negotiate } from './negotiate.ts';
 import { partialMetadata, partialMetadataList, tableOf } from './table.ts';
 
-/** The request that is answered. */
+/** The parts of a request that determine the format of its response. */
 export interface Question {
   backend: { clock: Clock };
   served: ServedKind;
@@ -75,7 +78,10 @@ const chunkBytes = 256 * 1024;
 const comma = Buffer.from(',');
 const listEnd = Buffer.from(']}\n');
 
-/** The list as one buffer when it is small, else chunk by chunk: never one giant string. */
+/**
+ * Serializes a list as one buffer if it is small, and otherwise as a stream of chunks, to avoid building one
+ * huge string.
+ */
 function listBytes(
   { served: { kind } }: Question,
   objects: readonly CachedObject[],

@@ -1,4 +1,4 @@
-/** Watch events as bytes: one line of JSON each, in the form the client asked for. */
+/** Serializes watch events as one line of JSON each, in the format that the client requested. */
 
 import type { Clock } from '../../../lib/clock.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -13,10 +13,15 @@ import { partialMetadata, tableOf } from './table.ts';
 export type EventType = 'ADDED' | 'MODIFIED' | 'DELETED';
 
 export interface EventFormat {
-  /** Watchers of equal id share their frames; undefined: this format is for one watcher alone. */
+  /**
+   * Watchers with the same ID share serialized events. If undefined, the format has per-watcher state and
+   * cannot be shared.
+   */
   shareId: string | undefined;
   frame(type: EventType, object: CachedObject): Buffer;
-  /** What bookmarks are of: clients read them as they read the events. */
+  /**
+   * The kind and apiVersion of bookmark events. Clients decode bookmarks as the same type as other events.
+   */
   bookmarkOf: Pick<AnyObject, 'kind' | 'apiVersion'>;
 }
 
@@ -49,7 +54,7 @@ function referenceTo({ kind }: ServedKind): EventFormat['bookmarkOf'] {
   return { kind: kind.kind, apiVersion: apiVersionOf(kind) };
 }
 
-/** One-row tables; only the first one of a watch names the columns. */
+/** Formats each event as a one-row Table. Only the first event of a watch includes the column definitions. */
 function tableFormat(
   served: ServedKind,
   { version, includeObject }: Extract<Representation, { type: 'table' }>,

@@ -1,6 +1,6 @@
 /**
- * The Accept header to the form of the answer: the media range that is liked best and can be served wins, and
- * anything else is answered in plain JSON, as every client of the API can read that.
+ * Content negotiation for the Accept header. The most preferred supported media range wins. The fallback is
+ * plain JSON, which every API client can read.
  */
 import { ApiError } from '../../meta/api-error.ts';
 
@@ -11,7 +11,7 @@ export type Representation =
   | { type: 'metadata'; version: 'v1' | 'v1beta1' }
   | { type: 'discovery'; version: 'v2' | 'v2beta1' };
 
-/** What a row of a table carries beside its cells. */
+/** How much of the object each Table row includes in addition to its cells. */
 export type IncludeObject = 'None' | 'Metadata' | 'Object';
 
 const maxRanges = 32;
@@ -32,15 +32,16 @@ export function negotiate(
   return { type: 'json' };
 }
 
-/** Whether YAML is liked better than JSON. */
+/** Returns whether the Accept header prefers YAML over JSON. */
 export function prefersYaml(accept: string | undefined): boolean {
   if (!accept?.toLowerCase().includes('yaml')) return false;
   return rangesOf(accept).find((range) => representationOf(range, {}))?.type === yaml;
 }
 
 /**
- * Throws ApiError NotAcceptable when an object is asked for only in forms that there are not: no client that wants a
- * table can read anything else. `isPlain`: what is asked for has but one form.
+ * Throws ApiError NotAcceptable if the client accepts only representations that are unavailable, because a
+ * client that asks only for a Table cannot read anything else. `isPlain` means that the resource has no Table
+ * or metadata representation.
  */
 export function requireServable(accept: string | undefined, isPlain: boolean): void {
   if (!accept?.includes('as=')) return;
@@ -56,7 +57,7 @@ export function requireServable(accept: string | undefined, isPlain: boolean): v
   );
 }
 
-/** Best first. */
+/** Parses an Accept header into media ranges, most preferred first. */
 function rangesOf(accept = ''): MediaRange[] {
   const ranges = accept
     .slice(0, 4096)
@@ -99,7 +100,7 @@ function includeObjectOf({ includeObject }: { includeObject?: string }): Include
   return includeObject === 'None' || includeObject === 'Object' ? includeObject : 'Metadata';
 }
 
-/** The Content-Type of an answer in this form. */
+/** Returns the Content-Type for a representation. */
 export function contentTypeOf(representation: Representation): string {
   return representation.type === 'discovery'
     ? `application/json;g=apidiscovery.k8s.io;v=${representation.version};as=APIGroupDiscoveryList`

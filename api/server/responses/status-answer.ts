@@ -1,10 +1,15 @@
-/** Errors as answers: always a v1.Status, whatever form was asked for. */
+/**
+ * Converts errors to responses. The body is always a v1.Status, regardless of the requested representation.
+ */
 
 import type { Logger } from '../../../lib/logger.ts';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 
-/** A page of a list whose snapshot is gone; `continueToken` goes on in the current state. */
+/**
+ * The error for a paginated list whose snapshot has expired. `continueToken` resumes the list at the current
+ * revision.
+ */
 export class ExpiredPage extends ApiError {
   readonly continueToken: string;
 
@@ -17,7 +22,7 @@ export class ExpiredPage extends ApiError {
 export function statusAnswer(error: unknown, logger: Logger): ApiResponse {
   const apiError = asApiError(error);
   if (apiError.reason === 'InternalError')
-    logger.error({ err: error }, 'a request failed for an unforeseen reason');
+    logger.error({ err: error }, 'request failed with an unexpected error');
   const { retryAfterSeconds } = apiError.details;
   const status = apiError.toStatus();
   const metadata = apiError instanceof ExpiredPage ? { continue: apiError.continueToken } : {};

@@ -1,6 +1,6 @@
 /**
- * Tables: what `kubectl get` prints. The server computes the cells, so that every client shows a kind in
- * the same way. Also PartialObjectMetadata, the form for clients that only want metadata.
+ * Builds the Table responses that `kubectl get` prints. The server computes the cells so that all clients
+ * display a kind identically. Also builds PartialObjectMetadata for clients that need only metadata.
  */
 
 import { humanDuration } from '../../../lib/duration.ts';
@@ -12,10 +12,10 @@ import type { IncludeObject } from './negotiate.ts';
 export interface TableOptions {
   includeObject: IncludeObject;
   version?: 'v1' | 'v1beta1';
-  /** The server's time, for ages. */
+  /** The current time, used to compute age columns. */
   nowMs: number;
   listMeta?: ListMeta;
-  /** False from the second event of a watch on: the client knows the columns by then. */
+  /** Whether to include the column definitions. False after the first event of a watch. */
   withColumns?: boolean;
 }
 

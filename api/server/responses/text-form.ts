@@ -1,4 +1,4 @@
-/** Answers in the text that people like to read: YAML, or JSON with line breaks (`?pretty=true`). */
+/** Converts responses to human-readable formats: YAML, or indented JSON (`?pretty=true`). */
 import { ApiError } from '../../meta/api-error.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
@@ -6,7 +6,10 @@ import { prefersYaml } from './negotiate.ts';
 
 type Asked = Pick<ApiRequest, 'url' | 'headers'>;
 
-/** Of JSON. Text takes far longer to write: whoever wants more than people read takes the bytes as they are. */
+/**
+ * The largest JSON response that is reformatted. Formatting is slow, so larger responses must be requested as
+ * plain JSON.
+ */
 const maxBytes = 2 * 1024 * 1024;
 
 export function asksForText(request: Asked): boolean {
@@ -17,14 +20,17 @@ function isPretty({ url }: Asked): boolean {
   return url.includes('pretty') && flagOf(new URLSearchParams(url.slice(url.indexOf('?') + 1)), 'pretty');
 }
 
-/** The same answer in the text that was asked for. Throws ApiError NotAcceptable when it is too much, or has no end. */
+/**
+ * Converts a JSON response to YAML or indented JSON. Throws ApiError NotAcceptable if the response is too
+ * large, or is a watch requested as YAML.
+ */
 export async function inTextForm(response: ApiResponse, request: Asked): Promise<ApiResponse> {
   const isYaml = prefersYaml(request.headers['accept']);
   const { status, headers, messages } = response;
   const type = headers['content-type']?.toString() ?? '';
   if (!type.startsWith('application/json') || status === 304) return response;
   if (messages) {
-    if (isYaml) throw new ApiError('NotAcceptable', 'events come as application/json');
+    if (isYaml) throw new ApiError('NotAcceptable', 'watch events are available only as application/json');
     return response;
   }
   const value: unknown = JSON.parse(String(await wholeBody(response.body)));
@@ -42,7 +48,10 @@ async function wholeBody(body: ApiResponse['body']): Promise<Buffer> {
   for await (const chunk of Buffer.isBuffer(body) ? [body] : body) {
     bytes += chunk.length;
     if (bytes > maxBytes)
-      throw new ApiError('NotAcceptable', `more than ${maxBytes} bytes come only as plain application/json`);
+      throw new ApiError(
+        'NotAcceptable',
+        `responses larger than ${maxBytes} bytes are available only as application/json without pretty=true`,
+      );
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -50,6 +59,6 @@ async function wholeBody(body: ApiResponse['body']): Promise<Buffer> {
 
 async function yamlOf(value: unknown): Promise<string> {
   const { default: yaml } = await import('yaml');
-  // Readers of YAML 1.1 take more words for something else than text.
+  // Quote strings such as "yes" and "on", which YAML 1.1 parsers would read as other types.
   return yaml.stringify(value, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false });
 }

@@ -1,13 +1,14 @@
 /**
- * Fields of built-in kinds that say the same when they are empty as when they are absent. Typed clients, such as Go's,
- * leave them out of an object that they write back whole: they stay as they were, so that nothing has changed.
+ * Handles fields of built-in kinds for which empty and unset mean the same. Typed clients such as Go's omit
+ * empty fields when they write an object back. These fields are restored, so that the write does not count as
+ * a change.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { absentMeans } from '../../kinds/shapes.ts';
 import type { JsonSchema } from './json-schema.ts';
 
-/** Puts into `next`, in place, the empty fields of `old` that it does not have. */
+/** Copies the empty fields of `old` that are missing from `next` into `next`, in place. */
 export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown): void {
   if (Array.isArray(next) && Array.isArray(old)) {
     const { items } = schema;
@@ -22,7 +23,7 @@ export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown)
   }
 }
 
-/** Whether the value is empty, and the field with it as good as absent. */
+/** Returns whether the value is empty and equivalent to leaving the field unset. */
 export function isAbsentWhenEmpty(schema: JsonSchema, value: unknown): boolean {
   const meaning = schema[absentMeans] ?? (typeof value === 'number' ? 'other' : 'empty');
   if (meaning !== 'empty') return false;

@@ -1,6 +1,6 @@
 /**
- * What is wrong with an object, in Kubernetes' words: ajv's errors become causes with field paths, and
- * causes become one Invalid error.
+ * Formats validation errors as Kubernetes does: converts ajv errors to causes with field paths, and combines
+ * causes into one Invalid error.
  */
 
 import type { ErrorObject } from 'ajv';
@@ -10,11 +10,14 @@ import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { fieldPath, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 
-/** Nobody reads more of them. */
+/** The maximum number of causes reported in one error. */
 export const maxCauses = 50;
 const maxShownValue = 120;
 
-/** One cause per broken field; what the branches of an `anyOf` or `oneOf` say is folded into one. */
+/**
+ * Converts ajv errors to one cause per invalid field. Errors from the branches of an `anyOf` or `oneOf` are
+ * collapsed into one.
+ */
 export function causesOf(errors: readonly ErrorObject[]): Cause[] {
   const causes = new Map<string, Cause>();
   for (const error of errors) {
@@ -99,13 +102,13 @@ function alternatives(schema: Record<string, unknown>): string {
     return 'must match one of the alternatives of its schema';
   const words = branches.map(({ type = 'value', pattern }) => {
     if (pattern !== undefined)
-      return pattern.includes('%') ? 'a percentage such as 25%' : `text like ${pattern}`;
+      return pattern.includes('%') ? 'a percentage such as 25%' : `a string matching ${pattern}`;
     return type === 'integer' ? 'a whole number of 0 or more' : (typeNames[type] ?? type);
   });
   return `must be ${words.join(' or ')}`;
 }
 
-/** Objects and lists may be huge, and say nothing that their path does not. */
+/** Formats a value for an error message. Objects and lists can be huge, so they are only summarized. */
 function shown(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === 'object' && value !== null) return 'an object';
@@ -117,7 +120,10 @@ function shown(value: unknown): string {
 const completeMessage =
   /^(?:Invalid value|Required value|Unsupported value|Duplicate value|Not found|Forbidden|Too many|Too long)\b/;
 
-/** Adds what Kubernetes puts before a rule: `Invalid value: -1: must be …`. Values of secrets are never shown. */
+/**
+ * Adds the standard Kubernetes prefix to a cause, as in `Invalid value: -1: must be …`. Never includes values
+ * from Secrets.
+ */
 export function completeCause(cause: Cause, object: AnyObject): Cause {
   const reason = cause.reason ?? 'FieldValueInvalid';
   if (completeMessage.test(cause.message)) return { ...cause, reason };
@@ -130,7 +136,10 @@ export function completeCause(cause: Cause, object: AnyObject): Cause {
   return { ...cause, reason, message: `${word}: ${subject}${cause.message}` };
 }
 
-/** `Job.gantry.dev "web" is invalid: spec.replicas: Invalid value: -1: must be …`; several in brackets. */
+/**
+ * Builds an Invalid error such as `Job.gantry.dev "web" is invalid: spec.replicas: Invalid value: -1: must be
+ * …`. Multiple causes are listed in brackets.
+ */
 export function invalidError(
   { kind, group }: Pick<AnyKind, 'kind' | 'group'>,
   name: string,

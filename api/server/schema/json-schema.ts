@@ -1,4 +1,7 @@
-/** JSON Schema, as far as kinds use it (TypeBox makes it, custom kinds bring it as OpenAPI), and how to ask it things. */
+/**
+ * The subset of JSON Schema that kinds use, with helpers to inspect it. Built-in schemas come from TypeBox,
+ * and custom kinds supply OpenAPI schemas.
+ */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import type { absentMeans } from '../../kinds/shapes.ts';
@@ -18,7 +21,7 @@ export interface JsonSchema {
   [keyword: string]: unknown;
 }
 
-/** A copy of a JSON value; for small objects several times faster than structuredClone. */
+/** Deep-copies a JSON value. Several times faster than structuredClone for small objects. */
 export function copyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copyOf);
   if (typeof value !== 'object' || value === null) return value;
@@ -27,12 +30,15 @@ export function copyOf(value: unknown): unknown {
   return copy;
 }
 
-/** A resource quantity: text, or a plain number that is stored as text. */
+/**
+ * Returns whether the schema describes a resource quantity, which may be a string or a number and is stored
+ * as a string.
+ */
 export function isQuantitySchema(schema: JsonSchema): boolean {
   return schema.format === 'quantity';
 }
 
-/** Text, numbers, flags: nothing inside, and nothing to bring into another form. */
+/** Returns whether the schema describes a string, number or boolean that needs no normalization. */
 export function isPlainScalar(schema: JsonSchema): boolean {
   const { properties, additionalProperties, items } = schema;
   return !properties && additionalProperties === undefined && !items && !isQuantitySchema(schema);
@@ -42,7 +48,7 @@ export function acceptsNull({ type, nullable, anyOf = [] }: JsonSchema): boolean
   return type === 'null' || nullable === true || anyOf.some(acceptsNull);
 }
 
-/** The schema of one member of an object; undefined when the object may not have it. */
+/** Returns the schema of an object's field, or undefined if the field is not allowed. */
 export function memberSchema(schema: JsonSchema, name: string): JsonSchema | undefined {
   const { properties = {}, additionalProperties } = schema;
   if (Object.hasOwn(properties, name)) return properties[name];
@@ -50,7 +56,7 @@ export function memberSchema(schema: JsonSchema, name: string): JsonSchema | und
   return additionalProperties === false ? undefined : {};
 }
 
-/** The same function, which works out its answer for a schema once: schemas do not change. */
+/** Memoizes a function by schema identity. This is safe because schemas are immutable. */
 export function oncePerSchema<T>(workOut: (schema: JsonSchema) => T): (schema: JsonSchema) => T {
   const known = new WeakMap<JsonSchema, T>();
   return (schema) => {
@@ -62,12 +68,12 @@ export function oncePerSchema<T>(workOut: (schema: JsonSchema) => T): (schema: J
 
 type Change = (node: JsonSchema) => JsonSchema;
 
-/** The same schema with every node, innermost first, replaced by what `change` makes of it. */
+/** Returns a copy of the schema with `change` applied to every node, innermost first. */
 export function mapSchema(schema: JsonSchema, change: Change): JsonSchema {
   return change(mapParts(schema, (part) => mapSchema(part, change)));
 }
 
-/** The same schema with what is directly in it replaced by what `change` makes of it. */
+/** Returns a copy of the schema with `change` applied to its direct children. */
 function mapParts(schema: JsonSchema, change: Change): JsonSchema {
   const copy: JsonSchema = { ...schema };
   if (copy.properties) {
@@ -82,8 +88,9 @@ function mapParts(schema: JsonSchema, change: Change): JsonSchema {
 }
 
 /**
- * `mapSchema`, with every object that stands in several places (a container, a probe) written once, below `$defs`:
- * who compiles the schema has half the work. The branches of an `anyOf` stay whole, so that errors tell they are in one.
+ * Like `mapSchema`, but moves object schemas that occur several times (such as a container or probe) to
+ * `$defs`, which halves the compilation work. `anyOf` branches stay inline, so that an error's schema path
+ * shows that it comes from a branch.
  */
 export function mapSharedSchema(schema: JsonSchema, change: Change): JsonSchema {
   const shared = sharedObjects(schema);
@@ -100,7 +107,7 @@ export function mapSharedSchema(schema: JsonSchema, change: Change): JsonSchema 
   return shared.size > 0 ? { ...whole, $defs } : whole;
 }
 
-/** A name for each. */
+/** Finds the object schemas that occur more than once, and assigns each a `$defs` name. */
 function sharedObjects(schema: JsonSchema): Map<JsonSchema, string> {
   const seen = new Set<JsonSchema>();
   const shared = new Map<JsonSchema, string>();

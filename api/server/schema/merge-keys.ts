@@ -1,20 +1,23 @@
 /**
- * Which lists a strategic merge patch merges item by item, and by which key: those whose schema says so with
- * `x-kubernetes-patch-strategy` and `x-kubernetes-patch-merge-key`. kubectl reads the same words in OpenAPI, and so
- * sees that an unchanged manifest is unchanged, whatever defaults the server has put into its lists. All other
- * lists are replaced as a whole (a Node's taints, too).
+ * Determines which lists a strategic merge patch merges item by item, and by which key, from the schema's
+ * `x-kubernetes-patch-strategy` and `x-kubernetes-patch-merge-key`. kubectl reads the same extensions from
+ * OpenAPI, so it detects an unchanged manifest even if the server added defaults to list items. All other
+ * lists, including a Node's taints, are replaced as a whole.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { JsonSchema } from './json-schema.ts';
 
-/** In place of a key: an object that is not merged but replaced, such as the selector of a PodDisruptionBudget. */
+/**
+ * A marker used instead of a merge key for an object that is replaced as a whole, such as the selector of a
+ * PodDisruptionBudget.
+ */
 export const replaced = '$replace';
 
-/** Paths of lists, with the member that tells items apart; '' for lists of plain values. */
+/** Maps the path of each merged list to its merge key, or to '' for a list of primitive values. */
 export type MergeKeys = Readonly<Record<string, string>>;
 
-/** As in Kubernetes, custom kinds are patched with merge patches only. */
+/** Returns whether the kind supports strategic merge patch. As in Kubernetes, custom kinds do not. */
 export function takesStrategicPatch({ group, kind }: Pick<KindNames, 'group' | 'kind'>): boolean {
   return Object.values<KindNames>(names).some((each) => each.group === group && each.kind === kind);
 }

@@ -1,8 +1,9 @@
 /**
- * Says of most valid objects that they are valid, from one look at the members they have. A validator that ajv compiled
- * goes through everything the schema knows, and takes tenths of a second to compile: few schemas ever need one.
+ * A fast path for schema validation that accepts most valid objects by checking only the fields they contain.
+ * An ajv validator checks every field in the schema and takes tenths of a second to compile; with this fast
+ * path, most schemas never need one.
  *
- * Invariant: what is plainly valid is valid to ajv as well. All else may be valid or not, and ajv has to say.
+ * Invariant: anything this check accepts is also valid for ajv. Anything else must be validated by ajv.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -12,14 +13,17 @@ import { isQuantitySchema, type JsonSchema, oncePerSchema } from './json-schema.
 type Check = (value: unknown) => boolean;
 
 interface TypeCheck {
-  /** What it minds of a schema. */
+  /** The schema keywords that this check supports. */
   keywords: readonly string[];
   make(schema: JsonSchema): Check;
 }
 
 const checkOf = oncePerSchema(makeCheck);
 
-/** Expects defaults to be applied; does not look at unknown fields. */
+/**
+ * Returns true if the value is certainly valid; false means that ajv must decide. Expects defaults to be
+ * applied, and ignores unknown fields.
+ */
 export function isPlainlyValid(schema: JsonSchema, value: unknown): boolean {
   return checkOf(schema)(value);
 }
@@ -61,7 +65,7 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
   string: {
     keywords: ['minLength', 'maxLength', 'pattern', 'format'],
     make({ format, minLength = 0, maxLength = Number.POSITIVE_INFINITY, pattern }) {
-      // Both limits are in characters, of which some are two units of a string.
+      // The limits count code points, and one code point can be two UTF-16 units, so use conservative bounds.
       const [least, most] = [2 * Number(minLength) - 1, Number(maxLength)];
       const expression = typeof pattern === 'string' ? new RE2JS(pattern) : undefined;
       const isInForm = formCheck('string', format);
@@ -104,7 +108,10 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
   },
 };
 
-/** Formats nobody knows are remarks, and those of the other type do not count. */
+/**
+ * Returns the check for a `format`. Unknown formats, and formats that apply to a different type, accept every
+ * value.
+ */
 function formCheck(type: 'string' | 'number', name: unknown): Check {
   const format = isKnownFormat(name) ? formats[name] : undefined;
   if (format === undefined || (typeof format === 'object' && 'type' in format) !== (type === 'number'))

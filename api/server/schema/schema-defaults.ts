@@ -1,7 +1,7 @@
 /**
- * Brings an object into its stored form, in place: absent fields get their schema's defaults, `null`
- * becomes absent (Kubernetes' reading of it), quantities become canonical text.
- * Whatever has the wrong type is left as it is, for validation to name.
+ * Normalizes an object in place for storage: applies schema defaults to unset fields, treats `null` as unset
+ * (as Kubernetes does), and converts quantities to canonical strings. Values of the wrong type are left for
+ * validation to report.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -17,8 +17,8 @@ import {
 } from './json-schema.ts';
 
 /**
- * How empty values are read. `typed`: as Kubernetes' own types read them, to which an optional text that is '' is absent,
- * and a null in a list an empty item. `exact`: as they are written.
+ * How empty values are interpreted. `typed` follows Kubernetes' Go types: an optional string that is '' is
+ * unset, and null in a list is an empty item. `exact` keeps values as written.
  */
 export type Reading = 'typed' | 'exact';
 
@@ -33,7 +33,7 @@ export function withDefaults(schema: JsonSchema, value: unknown, reading: Readin
 const emptyByType: Readonly<Record<string, unknown>> = { string: '', integer: 0, boolean: false, object: {} };
 
 function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: Reading): void {
-  // A list that is too long is refused as a whole: no work for its items.
+  // Skip the items of a list that is too long, because validation rejects it anyway.
   if (!items || (typeof maxItems === 'number' && array.length > maxItems)) return;
   if (reading === 'typed' && items.type && array.includes(null))
     for (let at = 0; at < array.length; at++) array[at] ??= copyOf(emptyByType[items.type]) ?? null;
@@ -41,7 +41,10 @@ function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: R
   for (let at = 0; at < array.length; at++) array[at] = withDefaults(items, array[at], reading);
 }
 
-/** Looks at the members there are, and at those that have a default: of most schemas a small part. */
+/**
+ * Applies defaults to an object. Visits only the fields that are present or have a default, which is a small
+ * part of most schemas.
+ */
 function fillMembers(schema: JsonSchema, object: JsonObject, reading: Reading): void {
   const { members, others, defaults } = planOf(schema);
   for (const name of Object.keys(object)) {
@@ -60,17 +63,17 @@ function fillMembers(schema: JsonSchema, object: JsonObject, reading: Reading): 
 
 interface Member {
   acceptsNull: boolean;
-  /** Its schema, where there may be something to do inside. */
+  /** The field's schema, if its value may need defaulting or normalization. */
   inner: JsonSchema | undefined;
-  /** The empty value that says the same as none, and would not be valid. */
+  /** The empty value that is treated as unset, because it would otherwise fail validation. */
   absentAs: '' | 0 | undefined;
   initial: unknown;
 }
 
-/** What has to be known of a schema to fill in an object; found out once. */
+/** The information needed to default an object, computed once per schema. */
 interface Plan {
   members: ReadonlyMap<string, Member>;
-  /** Those without a name in the schema. */
+  /** The rule for fields that the schema does not name (additionalProperties). */
   others: Member | undefined;
   defaults: readonly [name: string, JsonSchema][];
 }

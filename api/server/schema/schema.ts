@@ -1,7 +1,7 @@
 /**
- * A kind's schema, ready for use: defaults, validation, unknown fields. Validation is ajv's, strict about
- * types (nothing is coerced, nothing removed), and compiled when the first object comes that is not plainly valid:
- * that takes tenths of a second for a large kind.
+ * Provides defaulting, validation and unknown field detection for a kind's schema. Validation uses ajv with
+ * strict types (no coercion or removal). Compiling a large schema takes tenths of a second, so it is deferred
+ * until an object fails the fast check in fast-validation.ts.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { Ajv, type ValidateFunction } from 'ajv';
@@ -21,15 +21,18 @@ export interface CompiledSchema {
   readonly json: JsonSchema;
   /** Fills defaults in place, makes quantities canonical. Idempotent; leaves wrong types as they are. */
   applyDefaults(draft: AnyObject): void;
-  /** Wrong types, enums, ranges, required fields. Expects defaults to be applied; does not look at unknown fields. */
+  /**
+   * Checks types, enums, ranges and required fields. Expects defaults to be applied, and ignores unknown
+   * fields.
+   */
   validate(object: AnyObject): Cause[];
-  /** At most 20, in the order of the object. */
+  /** Returns up to 20 unknown fields, in the order they appear in the object. */
   unknownFields(object: AnyObject): UnknownField[];
   /** Drops unknown fields in place. */
   prune(object: AnyObject): void;
 }
 
-/** `schema` is JSON Schema; TypeBox's own marks on it are not enumerable and stay behind. */
+/** Prepares a JSON Schema for use. TypeBox's own markers are not enumerable, so they are ignored. */
 export function compileSchema(schema: object, reading?: Reading): CompiledSchema {
   const json = schema as JsonSchema;
   const firstError = lazyValidator(json, false);
@@ -62,7 +65,10 @@ function lazyValidator(schema: JsonSchema, allErrors: boolean): () => ValidateFu
   };
 }
 
-/** Patterns come from users too: RE2 takes time linear in the text. Its `code` is for compiled files only. */
+/**
+ * Compiles schema patterns with RE2, which runs in linear time, because users can supply patterns in CRDs.
+ * ajv uses `code` only when generating standalone files.
+ */
 const linearRegExp = Object.assign((pattern: string) => new RE2JS(pattern), { code: 'new RE2JS' });
 
 function newAjv(allErrors: boolean): Ajv {
@@ -80,7 +86,10 @@ function newAjv(allErrors: boolean): Ajv {
   });
 }
 
-/** Unknown fields are looked for elsewhere; quantities are text once defaults are applied. */
+/**
+ * Adapts a schema node for ajv. Unknown fields are checked separately, and quantities are always strings
+ * after defaulting.
+ */
 function forValidation(node: JsonSchema): JsonSchema {
   if (isQuantitySchema(node)) return { type: 'string', format: 'quantity' };
   const { default: _default, description: _description, nullable, type, ...rest } = node;

@@ -1,17 +1,20 @@
-/** Fields a schema does not know: found with their paths and the name that was probably meant, or dropped. */
+/**
+ * Finds fields that are not in the schema, and either prunes them or reports them with their path and a
+ * spelling suggestion.
+ */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { didYouMean } from '../../meta/field-path.ts';
 import { type JsonSchema, memberSchema, oncePerSchema } from './json-schema.ts';
 
 export interface UnknownField {
-  /** `spec.template.imagge` */
+  /** The path of the field, such as `spec.template.imagge`. */
   path: string;
-  /** The known name nearest to it: `image`. */
+  /** The most similar valid field name, such as `image`. */
   suggestion?: string;
 }
 
-/** Beyond so many nobody reads on, and each costs a search for a suggestion. */
+/** The maximum number of unknown fields reported. Each one costs a search for a spelling suggestion. */
 const maxReported = 20;
 const maxShownName = 100;
 
@@ -36,7 +39,7 @@ export function pruneUnknownFields(schema: JsonSchema, value: unknown): void {
 function visitUnknown(schema: JsonSchema, value: unknown, path: string, found: Found): void {
   if (Array.isArray(value)) {
     const { items, maxItems } = schema;
-    // A list that is too long is refused as a whole: no work for its items.
+    // Skip the items of a list that is too long, because validation rejects it anyway.
     if (!items || !holdsFields(items) || value.length > Number(maxItems ?? Number.POSITIVE_INFINITY)) return;
     for (let at = 0; at < value.length; at++) visitUnknown(items, value[at], `${path}[${at}]`, found);
   } else if (isJsonObject(value) && holdsFields(schema)) {
@@ -51,7 +54,7 @@ function visitUnknown(schema: JsonSchema, value: unknown, path: string, found: F
   }
 }
 
-/** Whether a value of this schema may have members, somewhere inside, that are not known. */
+/** Returns whether a value of this schema can contain unknown fields at any depth. */
 const holdsFields: (schema: JsonSchema) => boolean = oncePerSchema(
   ({ properties, additionalProperties, items }) => {
     if (properties !== undefined || additionalProperties === false) return true;

@@ -1,4 +1,7 @@
-/** `GET /metrics/state`: all families, in Prometheus' text format, written while others get their turn. */
+/**
+ * Serves `GET /metrics/state` in the Prometheus text format. Yields to the event loop periodically so that
+ * other requests are not blocked.
+ */
 
 import { metricHeader } from '../../../lib/prometheus-text.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -30,7 +33,7 @@ export const statePath = '/metrics/state';
 
 interface Told {
   kind: KindNames;
-  /** Of the label with an object's name. */
+  /** The metric label that holds the object's name. */
   label: string;
   families: readonly Family<never>[];
 }
@@ -58,7 +61,7 @@ const objectsAtOnce = 100;
 
 export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGenerator<Buffer> {
   for (const { kind, label, families } of told) {
-    // All series of a family stand together.
+    // Buffer the text per family, because Prometheus requires all series of a family to be contiguous.
     const texts = families.map(() => '');
     let count = 0;
     for (const cached of [...cache.kind(kind).list()]) {

@@ -1,13 +1,13 @@
 /**
- * Metrics that follow from objects: families of series, each read from one object after another. Names and labels are those of
- * kube-state-metrics where it has the same thing, so that published dashboards and alerts find what they ask for.
+ * Helpers for defining metric families that are derived from API objects. Names and labels match
+ * kube-state-metrics where it has an equivalent, so that existing dashboards and alerts work.
  */
 
 import { type Labels, type MetricType, sampleLine } from '../../../lib/prometheus-text.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import type { OwnerReference } from '../../meta/object-meta.ts';
 
-/** Undefined, as false and no time at all: the series is not there. */
+/** A sample value. If it is undefined or NaN, the series is omitted. */
 type Value = number | boolean | undefined;
 export type Sample = readonly [labels: Labels, value: Value];
 
@@ -15,11 +15,11 @@ export interface Family<T> {
   name: string;
   help: string;
   type: MetricType;
-  /** The labels that all series of an object have come with it. */
+  /** Returns the object's samples. The caller adds the common labels, such as namespace and name. */
   read: (object: T) => Iterable<Sample>;
 }
 
-/** One series an object. */
+/** Defines a gauge with one series per object. */
 export function gauge<T>(name: string, help: string, read: (object: T) => Value): Family<T> {
   return { name, help, type: 'gauge', read: (object) => [[{}, read(object)]] };
 }
@@ -28,7 +28,10 @@ export function gauges<T>(name: string, help: string, read: (object: T) => Itera
   return { name, help, type: 'gauge', read };
 }
 
-/** The lines of one family, without its head. `common`: labels of the object. */
+/**
+ * Formats an object's samples for one family, without the HELP and TYPE header. `common` holds the labels
+ * that identify the object.
+ */
 export function linesOf<T>({ name, read }: Family<T>, object: T, common: Labels): string {
   let lines = '';
   for (const [labels, value] of read(object)) {
@@ -38,17 +41,17 @@ export function linesOf<T>({ name, read }: Family<T>, object: T, common: Labels)
   return lines;
 }
 
-/** Whose an object is. */
+/** Returns a sample whose labels identify an object's owner. */
 export function ownerSamples(owner: OwnerReference | undefined): Sample[] {
   return [[{ owner_kind: owner?.kind, owner_name: owner?.name, owner_is_controller: owner && 'true' }, 1]];
 }
 
-/** Seconds since 1970. */
+/** Converts a timestamp to seconds since the Unix epoch. */
 export function seconds(time: string | undefined): number | undefined {
   return time === undefined ? undefined : Date.parse(time) / 1000;
 }
 
-/** One series for each that a thing may be, 1 for the one that it is. */
+/** Yields one series per possible state, with the value 1 for the current state and 0 for the others. */
 export function* oneOf(label: string, all: readonly string[], is: string | undefined): Generator<Sample> {
   for (const each of all) yield [{ [label]: each }, each === is];
 }

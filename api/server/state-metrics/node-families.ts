@@ -1,4 +1,4 @@
-/** Nodes. */
+/** Metric families for Nodes, compatible with kube-state-metrics. */
 import type { Node } from '../../kinds/nodes/node.ts';
 import { milliCpu, wholeUnits } from '../../meta/quantity.ts';
 import { conditionSamples, type Family, gauge, gauges, type Sample, seconds } from './family.ts';

@@ -1,4 +1,7 @@
-/** Namespaces, claims and volumes, services, quotas, probes. */
+/**
+ * Metric families for Namespaces, PersistentVolumeClaims, PersistentVolumes, Services, ResourceQuotas and
+ * Probes.
+ */
 import { availabilityIn, budgetLeft, dayMs, hourMs } from '../../kinds/probes/availability.ts';
 import type {
   Namespace,
@@ -60,33 +63,40 @@ export const serviceFamilies: readonly Family<Service>[] = [
 
 const windows = { '1h': hourMs, '1d': dayMs, '30d': 30 * dayMs };
 
-/** What the last written answer says; how old that is, `gantry_probe_last_seconds` tells. */
+/**
+ * Metrics from each Probe's last recorded result. `gantry_probe_last_seconds` shows how recent that result
+ * is.
+ */
 export const probeFamilies: readonly Family<Probe>[] = [
-  gauge('gantry_probe_up', 'Whether the service is up, as the last answers say.', ({ status }) =>
+  gauge('gantry_probe_up', 'Whether the probed service is up, based on the latest checks.', ({ status }) =>
     status.state === undefined ? undefined : status.state === 'Up',
   ),
-  gauge('gantry_probe_last_seconds', 'When it was last asked, as seconds since 1970.', ({ status }) =>
-    seconds(status.lastProbeTime),
+  gauge(
+    'gantry_probe_last_seconds',
+    'Time of the last check, in seconds since the Unix epoch.',
+    ({ status }) => seconds(status.lastProbeTime),
   ),
-  gauge('gantry_probe_latency_seconds', 'How long the last good answer took.', ({ status }) =>
+  gauge('gantry_probe_latency_seconds', 'Latency of the last successful check, in seconds.', ({ status }) =>
     status.latencyMilliseconds === undefined ? undefined : status.latencyMilliseconds / 1000,
   ),
-  gauge('gantry_probe_certificate_not_after_seconds', 'When its certificate ends.', ({ status }) =>
-    seconds(status.certificateEndTime),
-  ),
-  gauges('gantry_probe_availability', 'Good answers of the window, of 1.', ({ status }) =>
-    Object.entries(windows).map(
-      ([window, ms]): Sample => [
-        { window },
-        availabilityIn(status.history ?? {}, ms, Date.parse(status.lastProbeTime ?? '')),
-      ],
-    ),
-  ),
   gauge(
-    'gantry_probe_budget_left',
-    'What is left of the failures that the objective allows in 30 days, of 1.',
-    (probe) =>
-      budgetLeft(probe.status.history ?? {}, probe.spec, Date.parse(probe.status.lastProbeTime ?? '')),
+    'gantry_probe_certificate_not_after_seconds',
+    "Expiry time of the probed service's certificate, in seconds since the Unix epoch.",
+    ({ status }) => seconds(status.certificateEndTime),
+  ),
+  gauges(
+    'gantry_probe_availability',
+    'Fraction of checks that succeeded in the time window, from 0 to 1.',
+    ({ status }) =>
+      Object.entries(windows).map(
+        ([window, ms]): Sample => [
+          { window },
+          availabilityIn(status.history ?? {}, ms, Date.parse(status.lastProbeTime ?? '')),
+        ],
+      ),
+  ),
+  gauge('gantry_probe_budget_left', 'Fraction of the 30-day error budget that remains.', (probe) =>
+    budgetLeft(probe.status.history ?? {}, probe.spec, Date.parse(probe.status.lastProbeTime ?? '')),
   ),
 ];
 

@@ -178,8 +178,8 @@ it('is for those who may read the objects', async () => {
 
 it.each([
   ['of=pods', 'of: Invalid value: "pods": must be one of cluster, node'],
-  ['of=task&name=a', 'name: Invalid value: "a": needs its namespace'],
-  ['of=node&namespace=a', 'only jobs and tasks'],
+  ['of=task&name=a', 'name: Invalid value: "a": requires the namespace parameter'],
+  ['of=node&namespace=a', 'applies only to of=job and of=task'],
   ['from=yesterday', 'from: Invalid value'],
   ['step=soon', 'step: Invalid value'],
 ])('refuses %s', async (query, message) => {

@@ -171,7 +171,7 @@ describe('applying', () => {
     ['a number', () => Buffer.from('5'), 400, /JSON object/],
     ['nothing', () => Buffer.alloc(0), 400, /empty/],
     ['no apiVersion', () => ({ kind: 'Job', metadata: { name } }), 400, /apiVersion and kind/],
-    ['another kind', () => ({ ...web(), kind: 'Task' }), 400, /this path takes/],
+    ['another kind', () => ({ ...web(), kind: 'Task' }), 400, /this path expects/],
     ['another name', () => ({ ...web(), metadata: { name: 'other' } }), 400, /does not match the name/],
     [
       'managedFields',

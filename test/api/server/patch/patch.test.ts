@@ -101,7 +101,7 @@ describe('a JSON patch', () => {
       'a failed test',
       [{ op: 'test', path: '/spec/replicas', value: 4 }],
       'Invalid',
-      /spec\.replicas: operation 0 of the JSON patch \(test\) failed: the value is not/,
+      /spec\.replicas: operation 0 of the JSON patch \(test\) failed: the current value does not match/,
     ],
     ['a path that is not there', [{ op: 'replace', path: '/nope/x', value: 1 }], 'Invalid', /operation 0/],
     [
@@ -137,7 +137,7 @@ describe('a JSON patch', () => {
       'a copy from a prototype',
       [{ op: 'copy', from: '/constructor', path: '/spec/x' }],
       'BadRequest',
-      /must have from/,
+      /must have a "from" path/,
     ],
     ['an operation that is none', [null], 'BadRequest', /is not an object/],
     [

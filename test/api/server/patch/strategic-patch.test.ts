@@ -167,7 +167,7 @@ describe('a strategic merge patch', () => {
     ['an unknown directive', { $patch: 'merge' }, /unknown directive \$patch/],
     ['a directive nobody knows', { $remove: [] }, /unknown directive "\$remove"/],
     ['an item without its key', { list: [{ value: 1 }] }, /merge key name/],
-    ['a text for an item', { list: ['a'] }, /objects as items/],
+    ['a text for an item', { list: ['a'] }, /items of list must be objects/],
     ['an unknown directive in an item', { list: [{ name: 'a', $patch: 'merge' }] }, /unknown directive/],
     ['an order that is none', { '$setElementOrder/list': 'a' }, /must be a list/],
     ['an order without keys', { list: [], '$setElementOrder/list': [{ value: 1 }] }, /merge key name/],
@@ -181,11 +181,11 @@ describe('a strategic merge patch', () => {
       { list: [item('b')], '$setElementOrder/list': [item('a')] },
       /order of the list/,
     ],
-    ['a field that it does not retain', { $retainKeys: ['a'], b: 1 }, /does not name "b"/],
+    ['a field that it does not retain', { $retainKeys: ['a'], b: 1 }, /does not include "b"/],
     [
       'a deletion from a list of objects',
       { '$deleteFromPrimitiveList/list': ['a'] },
-      /no list of plain values/,
+      /not a mergeable list of primitive values/,
     ],
   ])('with %s is refused', (_what, patch, says) => {
     const error = reasonOf(() =>

@@ -42,7 +42,7 @@ test('what a revision holds is JSON inside protobuf', () => {
       [2, message([[1, data]])],
     ]);
   expect(decodeProtobuf(revision('{"spec":{"a":[1]}}'))).toMatchObject({ data: { spec: { a: [1] } } });
-  expect(() => decodeProtobuf(revision('{'))).toThrow(/should be JSON/);
+  expect(() => decodeProtobuf(revision('{'))).toThrow(/invalid JSON in an embedded field/);
 });
 
 test('a pod in protobuf is read whole; what Go writes for nothing said is absent', () => {

@@ -106,7 +106,7 @@ export const patchRows: readonly Row[] = [
     'with an index for text',
     [{ op: 'add', path: '/spec/template/spec/containers/one', value: {} }],
     unprocessable,
-    /item of the list/,
+    /valid list index/,
   ),
   operations(
     'with an index beyond the end',
@@ -118,14 +118,14 @@ export const patchRows: readonly Row[] = [
     'with a dash for an item',
     [{ op: 'remove', path: '/spec/template/spec/containers/-' }],
     unprocessable,
-    /item of the list/,
+    /valid list index/,
   ),
   operations('with a broken escape', [{ op: 'remove', path: '/a~2b' }], badRequest, /must have a path/),
   operations(
     'that tests in vain',
     [{ op: 'test', path: '/metadata/name', value: 'other' }],
     unprocessable,
-    /tested for/,
+    /does not match the test value/,
   ),
   operations(
     'that moves a value into itself',
@@ -150,7 +150,7 @@ export const patchRows: readonly Row[] = [
     'from __proto__',
     [{ op: 'copy', from: '/__proto__', path: '/metadata/x' }],
     badRequest,
-    /must have from/,
+    /must have a "from" path/,
   ),
   operations('that renames', [{ op: 'replace', path: '/metadata/name', value: 'other' }], badRequest, /name/),
   operations(
@@ -184,7 +184,7 @@ export const patchRows: readonly Row[] = [
     'that shifts a long list by one, 10,000 times',
     [longList, ...times(9_999, { op: 'move', from: '/metadata/x/0', path: '/metadata/x/99999' })],
     tooLarge,
-    /too many items/,
+    /too many list items/,
   ),
   merged('of the apiVersion', { apiVersion: 'gantry.dev/v9' }, badRequest, /apiVersion|v9/),
   merged('of the kind', { kind: 'Task' }, badRequest, /kind|Task/),
