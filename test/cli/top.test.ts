@@ -106,6 +106,6 @@ describe('top', () => {
     await client.patch(Node, { name: 'n1' }, { type: 'merge', body: { metadata } });
     expect((await line.gantry('top tasks -l a=b')).err).toContain('all nodes are simulated');
     const log = client.raw('/apis/gantry.dev/v1/namespaces/default/tasks/web-0-0/log');
-    await expect(log).rejects.toThrow('tasks only seem to run there');
+    await expect(log).rejects.toThrow('its tasks do not really run');
   });
 });

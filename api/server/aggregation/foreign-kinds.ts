@@ -1,21 +1,24 @@
-/** What an aggregated server says that it serves, for the discovery of this one. */
+/**
+ * The entries of an aggregated API server's APIResourceList, which are merged into this server's discovery.
+ */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import type { ForeignResource } from '../discovery/discovery.ts';
 
 export type ResourceList = readonly JsonObject[];
 
-/** Throws Error for an answer that is no APIResourceList. */
+/** Returns the resources in a discovery document. Throws if the document is not an APIResourceList. */
 export function resourceListOf(document: unknown): ResourceList {
   const resources =
     isJsonObject(document) && document['kind'] === 'APIResourceList' ? document['resources'] : undefined;
-  if (!Array.isArray(resources)) throw new Error('the answer is no APIResourceList');
+  if (!Array.isArray(resources)) throw new Error('the response is not an APIResourceList');
   return resources.filter(isJsonObject);
 }
 
 /**
- * `pods/status` belongs to `pods`. Adapters of metrics name nothing but such parts (`pods/http_requests`): then `pods` is there
- * for them alone, with no verbs.
+ * Converts an aggregated server's discovery entries to resources, grouping subresources such as `pods/status`
+ * under their parent. Metrics adapters list only subresources (`pods/http_requests`); their parent is then
+ * added with no verbs.
  */
 export function foreignResources(group: string, version: string, list: ResourceList): ForeignResource[] {
   const words = (value: unknown): string[] => (Array.isArray(value) ? value.map(String) : []);

@@ -1,7 +1,8 @@
 /**
- * As whom this server passes requests on: with a client certificate of an authority of its own, beside which aggregated
- * servers believe the headers that name the user. The API servers of a cluster share it through a Secret, and tell of it
- * where such servers look: in ConfigMap kube-system/extension-apiserver-authentication.
+ * The front-proxy identity with which the API server proxies requests to aggregated API servers. It is a
+ * client certificate from a dedicated CA; aggregated servers trust the user headers only on connections that
+ * present it. All API servers share the certificate through a Secret, and publish its CA in the ConfigMap
+ * kube-system/extension-apiserver-authentication.
  */
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -11,17 +12,17 @@ import { ensureObject } from '../reconcilers/bootstrap.ts';
 
 const client = 'front-proxy-client';
 const published = 'extension-apiserver-authentication';
-/** As long as the authority that signs it. */
+/** The validity of the front-proxy client certificate in days, just under the ten years of its CA. */
 const days = 3649;
 
-/** PEM. */
+/** The front-proxy CA certificate, client certificate and private key, all as PEM. */
 export interface FrontProxy {
   ca: string;
   cert: string;
   key: string;
 }
 
-/** Makes it when there is none. */
+/** Returns the front-proxy credentials, and creates them first if their Secret does not exist. */
 export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
   const secrets = backend.cache.kind(names.Secret);
   const key = `${systemNamespace}/${client}`;
@@ -36,7 +37,7 @@ export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
         Object.entries(data).map(([name, pem]) => [name, Buffer.from(pem).toString('base64')]),
       ),
     });
-    // Another server may have been faster.
+    // Read the Secret back, because another API server may have created it first.
     await backend.cache.waitUntilCurrent();
   }
   return secrets.get(key)!.fact(readFrontProxy);
@@ -47,7 +48,10 @@ function readFrontProxy({ data }: AnyObject & { data?: Record<string, string> })
   return { ca: pem('ca.crt'), cert: pem('tls.crt'), key: pem('tls.key') };
 }
 
-/** Tells aggregated servers whom to believe; `clientCa` is the authority of the cluster's own users. */
+/**
+ * Publishes the CAs and header names that aggregated API servers need to authenticate requests. `clientCa` is
+ * the CA that signs the cluster's client certificates.
+ */
 export async function publishFrontProxy(backend: Backend, clientCa: string): Promise<void> {
   const { ca } = await frontProxyOf(backend);
   const metadata = { name: published, namespace: systemNamespace };
@@ -62,7 +66,7 @@ export async function publishFrontProxy(backend: Backend, clientCa: string): Pro
       'requestheader-username-headers': '["X-Remote-User"]',
     },
   });
-  // Either CA may have been replaced since.
+  // Update an existing ConfigMap too, because either CA may have been rotated since it was created.
   const { group, version, plural } = names.ConfigMap;
   const updated = (old: AnyObject): AnyObject => ({
     ...old,

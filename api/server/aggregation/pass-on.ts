@@ -1,4 +1,7 @@
-/** Requests for a version of a group that another server serves: passed on to it, with the name of who asks. */
+/**
+ * Proxies requests for an aggregated API to its server, with the authenticated user in the X-Remote-*
+ * headers.
+ */
 import { connect as connectTls } from 'node:tls';
 import type { APIService } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
@@ -10,7 +13,10 @@ import type { User } from '../user.ts';
 import { passOn } from '../verbs/proxied-request.ts';
 import { frontProxyOf } from './front-proxy.ts';
 
-/** The APIService of another server that the path leads to. `isOwn`: what this server serves itself stays with it. */
+/**
+ * Returns the APIService of the aggregated server that handles the path, if any. API versions for which
+ * `isOwn` returns true are always served locally.
+ */
 export function remoteServiceOf(
   { cache }: Pick<Backend, 'cache'>,
   path: RequestPath,
@@ -24,14 +30,17 @@ export function remoteServiceOf(
   return service?.spec.service && !isOwn(group, version) ? service : undefined;
 }
 
-/** Of a version: its discovery, and its OpenAPI. */
+/** Matches the discovery path and the OpenAPI v3 path of an API group version. */
 const documentPath = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)$/;
 
 export function readService(object: AnyObject): APIService {
   return object as unknown as APIService;
 }
 
-/** Throws ApiError ServiceUnavailable when nobody answers. */
+/**
+ * Proxies a request to an aggregated API server. Throws ApiError ServiceUnavailable if the server is
+ * unreachable.
+ */
 export async function passToServer(
   backend: Backend,
   request: ApiRequest,

@@ -1,6 +1,7 @@
 /**
- * `/ui`: the dashboard is a process beside this one, without rights of its own (docs/design/0047). Anybody may ask it; it
- * comes back here with the token of who looks.
+ * The URL path that is proxied to the dashboard, a separate process with no permissions of its own
+ * (docs/design/0047). The API server does not authenticate these requests; the dashboard calls the API with
+ * the token of the logged-in user.
  */
 import { connect } from 'node:net';
 import { ApiError } from '../../meta/api-error.ts';
@@ -13,12 +14,18 @@ export function isDashboardPath(rawPath: string): boolean {
   return rawPath === dashboardPath || rawPath.startsWith(`${dashboardPath}/`);
 }
 
-/** Throws ApiError NotFound without a `socket`, ServiceUnavailable when nobody listens there. */
+/**
+ * Proxies a request to the dashboard's Unix socket. Throws ApiError NotFound if no socket is configured, and
+ * ServiceUnavailable if the dashboard is not listening.
+ */
 export async function passToDashboard(request: ApiRequest, socket: string | undefined): Promise<ApiResponse> {
   if (socket === undefined)
-    throw new ApiError('NotFound', "this server has no dashboard beside it: 'gantry dashboard' shows one");
+    throw new ApiError(
+      'NotFound',
+      "this API server has no dashboard configured; run 'gantry dashboard' to start one",
+    );
   const path = request.url.slice(dashboardPath.length);
-  // The pages name their files and questions relative to it.
+  // Redirect `/ui` to `/ui/`, because the dashboard uses relative URLs for its assets and API calls.
   if (!path.startsWith('/'))
     return { status: 308, headers: { location: `${dashboardPath}/` }, body: Buffer.alloc(0) };
   const { authorization = '', 'accept-encoding': encodings = '' } = request.headers;

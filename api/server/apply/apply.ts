@@ -1,8 +1,10 @@
 /**
- * Server-side apply, decided: live object and applied configuration in, new object and owners out. Pure.
+ * The core of server-side apply: computes the new object and its field owners from the live object and the
+ * applied configuration. Pure functions.
  *
- *   merge → take out what the manager applied before and nobody owns now → what changed → whose was it → conflict,
- *   or it changes hands
+ * The steps are: merge the configuration; remove fields that the manager applied earlier and that no manager
+ * owns now; find the changed fields; then report a conflict with their previous owners, or transfer
+ * ownership.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { sameJson } from '../objects/object-bytes.ts';
@@ -27,25 +29,34 @@ import { type TrackedView, wholeView } from './tracked-view.ts';
 export interface Application {
   /** The live object with the configuration merged into it. */
   merged: AnyObject;
-  /** The fields the configuration names. */
+  /** The set of fields that the applied configuration specifies. */
   fields: FieldSet;
   manager: Manager;
-  /** Take conflicting fields over. */
+  /** Whether to take ownership of conflicting fields instead of failing. */
   force: boolean;
-  /** RFC 3339. */
+  /** The time of the apply, in RFC 3339 format. */
   time: string;
 }
 
 export interface Applied {
   object: AnyObject;
-  /** The applying manager is last, with the time of its entry before. */
+  /**
+   * The field owners after the apply. The applying manager is last, and still has the timestamp of its
+   * previous entry.
+   */
   owners: Ownership[];
 }
 
-/** Owner of all there is, when an object nobody tracked is applied to for the first time. */
+/**
+ * The field manager that is assigned all existing fields when an object without managedFields is applied for
+ * the first time.
+ */
 const beforeFirstApply = 'before-first-apply';
 
-/** Throws ApiError Conflict. Does not change `live`. */
+/**
+ * Computes the result of a server-side apply without modifying `live`. Throws ApiError Conflict if it changes
+ * fields that another manager owns and `force` is not set.
+ */
 export function decideApply(schema: JsonSchema, live: AnyObject, application: Application): Applied {
   const { merged, fields, manager, force } = application;
   const owners = ownersOf(schema, live, application);
@@ -77,7 +88,10 @@ function ownersOf(schema: JsonSchema, live: AnyObject, { manager, time }: Applic
   return [{ manager: beforeFirstApply, operation: 'Update', apiVersion, time, fields }];
 }
 
-/** The root is merged member by member: what the configuration does not speak of stays as it is. */
+/**
+ * Merges the configuration into the live object, one top-level field at a time. Fields that the configuration
+ * omits are unchanged.
+ */
 export function mergeInto(schema: JsonSchema, live: AnyObject, configuration: TrackedView): AnyObject {
   const object: AnyObject = { ...live };
   for (const [name, value] of Object.entries(configuration))
@@ -99,8 +113,8 @@ function requireNoConflict(
 }
 
 /**
- * The owners once the object has its final form: nobody owns what is not there, and the applying manager's
- * time moves only when it changed something.
+ * Returns the field owners for the final object. Fields that no longer exist are dropped from every owner,
+ * and the applying manager's timestamp is updated only if the apply changed something.
  */
 export function settleOwners(
   schema: JsonSchema,

@@ -1,6 +1,7 @@
 /**
- * The configuration somebody applies, as the merge wants it: quantities canonical, nulls gone, lists that are
- * merged by key free of items that cannot be told apart. Defaults are not filled in: they would be claimed.
+ * Normalizes an applied configuration for merging: canonicalizes quantities, removes nulls, and rejects keyed
+ * lists with missing or duplicate keys. Defaults are not filled in, because the field manager would then own
+ * them.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -12,7 +13,10 @@ import { isQuantitySchema, type JsonSchema, memberSchema } from '../schema/json-
 import { pathsOf } from './field-set.ts';
 import { branchFor, elementNamer, mapKeysOf, shapeOf } from './schema-walk.ts';
 
-/** Throws ApiError BadRequest for lists that cannot be merged. */
+/**
+ * Returns the normalized configuration. Throws ApiError BadRequest if it sets managedFields or has a list
+ * that cannot be merged.
+ */
 export function configurationOf(served: ServedKind, body: AnyObject): AnyObject {
   if (body.metadata.managedFields !== undefined && !isEmptyList(body.metadata.managedFields))
     throw new ApiError('BadRequest', 'metadata.managedFields must be nil');
@@ -33,7 +37,10 @@ function isEmptyList(value: unknown): boolean {
   return value === null || (Array.isArray(value) && value.length === 0);
 }
 
-/** A copy in the form in which the store keeps values, so that equal values are equal. */
+/**
+ * Returns a copy of the value in the canonical form used by the store, so that equivalent values compare as
+ * equal.
+ */
 function normalized(schema: JsonSchema, value: unknown): unknown {
   if (isQuantitySchema(schema)) return canonicalForm(value);
   const known = branchFor(schema, value);
@@ -46,7 +53,10 @@ function normalized(schema: JsonSchema, value: unknown): unknown {
   return Object.fromEntries(members);
 }
 
-/** What a key without a value means: in a map of text empty text, elsewhere nothing. */
+/**
+ * Returns the replacement for a null member: the map's default value (an empty string in a string map), or
+ * undefined to drop the member.
+ */
 function emptyMember({ properties = {}, additionalProperties }: JsonSchema, name: string): unknown {
   const isNamed = Object.hasOwn(properties, name);
   return !isNamed && isJsonObject(additionalProperties) ? additionalProperties['default'] : undefined;

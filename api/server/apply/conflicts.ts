@@ -1,4 +1,7 @@
-/** Conflicts: fields that an apply would change and that somebody else owns. Kubernetes' messages to the letter. */
+/**
+ * A server-side apply conflict: fields that the apply would change and that another manager owns. The error
+ * messages match Kubernetes exactly.
+ */
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type FieldSet, pathsOf } from './field-set.ts';
 import type { Manager } from './managed-fields.ts';
@@ -8,7 +11,7 @@ export interface Conflict {
   fields: FieldSet;
 }
 
-/** 409 with one cause per field. Expects at least one conflict. */
+/** Returns a 409 Conflict error with one cause per conflicting field. `conflicts` must not be empty. */
 export function conflictError(conflicts: readonly Conflict[]): ApiError {
   const byOwner = new Map<string, string[]>();
   for (const { owner, fields } of conflicts) {

@@ -1,6 +1,7 @@
 /**
- * Which fields there are: those an applied configuration names, those a change touched, and which of a set
- * still exist. Pure; the schema decides what counts as one field.
+ * Computes field sets for server-side apply: the fields that a configuration specifies, the fields that a
+ * write changed, and the fields of a set that still exist. The schema determines what counts as a single
+ * field. Pure functions.
  */
 import { JsonMemo } from '../../../lib/memo.ts';
 import { sameJson } from '../objects/object-bytes.ts';
@@ -9,10 +10,13 @@ import { elementsIn, type FieldSet, fieldNode, hasSelf, isEmptySet, noFields, se
 import { type Child, childrenOf } from './schema-walk.ts';
 import type { TrackedView } from './tracked-view.ts';
 
-/** Undefined: of a leaf. */
+/** The child fields of a value, or undefined if the value is a leaf. */
 type Children = ReadonlyMap<string, Child> | undefined;
 
-/** The fields of a configuration. Containers belong to it only as items or when they are empty. */
+/**
+ * Returns the fields that a configuration specifies. An object or list counts as a field itself only if it is
+ * empty or is an item of a list or map.
+ */
 export function fieldsOf(schema: JsonSchema, configuration: unknown): FieldSet {
   return fieldsAmong(childrenOf(schema, configuration));
 }
@@ -25,13 +29,17 @@ function fieldsAmong(children: Children): FieldSet {
   });
 }
 
-/** The fields of `next` that `old` does not have, or has with another value; new containers count as well. */
+/**
+ * Returns the fields of `next` that are missing from `old` or have a different value there, including newly
+ * added objects and lists.
+ */
 export function changedFields(schema: JsonSchema, old: unknown, next: unknown): FieldSet {
   return changedAmong(childrenOf(schema, old), childrenOf(schema, next));
 }
 
 /**
- * All fields of a new object, in order. Neither the object nor its metadata is anybody's, only what is inside.
+ * Returns all fields of a new object, sorted. The root object and `metadata` are not owned themselves; only
+ * the fields inside them are.
  */
 export function fieldsOfNew(schema: JsonSchema, object: TrackedView): FieldSet {
   const fields: Record<string, FieldSet> = {};
@@ -45,20 +53,26 @@ export function fieldsOfNew(schema: JsonSchema, object: TrackedView): FieldSet {
   return fields;
 }
 
-/** Objects of one client tend to have the same spec. */
+/** Memoizes the field set of a spec, because a client often creates many objects with the same spec. */
 const specNodes = oncePerSchema(() => new JsonMemo<FieldSet>(100));
 
 function specNode(schema: JsonSchema, spec: unknown): FieldSet {
   return specNodes(schema).get([withoutNode(spec)], () => newNode(schema, spec));
 }
 
-/** Which node a task is made on changes nothing: it has that field. */
+/**
+ * Blanks `nodeName` for use in the memo key. Its value does not affect the field set, so tasks on different
+ * nodes can share an entry.
+ */
 function withoutNode(spec: unknown): unknown {
   const { nodeName } = (spec ?? {}) as { nodeName?: unknown };
   return typeof nodeName === 'string' ? { ...(spec as object), nodeName: '' } : spec;
 }
 
-/** `isOwned`: the value itself is a field, beside those inside it. */
+/**
+ * Returns the field set of a new value. `isOwned` is whether the value itself is included, in addition to the
+ * fields inside it.
+ */
 function newNode(schema: JsonSchema, value: unknown, isOwned = true): FieldSet {
   const children = childrenOf(schema, value);
   if (!children || children.size === 0) return noFields;
@@ -94,7 +108,10 @@ function collect(
   return set;
 }
 
-/** What of a set the object has. Fields inside what the schema now calls atomic become that one field. */
+/**
+ * Returns the fields of `set` that exist in `value`. Fields inside a value that the schema now declares
+ * atomic collapse into that single field.
+ */
 export function fieldsWithin(schema: JsonSchema, set: FieldSet, value: unknown): FieldSet {
   const children = childrenOf(schema, value);
   const result: Record<string, FieldSet> = {};

@@ -1,4 +1,7 @@
-/** Who makes a change, and with which options: from the query, else from the User-Agent. */
+/**
+ * Determines the field manager and apply options of a request. The manager comes from the `fieldManager`
+ * query parameter, or else from the User-Agent.
+ */
 import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { flagOf } from '../../meta/query-values.ts';
@@ -9,20 +12,29 @@ import type { Manager } from './managed-fields.ts';
 
 const maxLength = 128;
 
-/** The manager of an ordinary write. Throws ApiError Invalid. */
+/**
+ * Returns the field manager of a create, update or non-apply patch. Throws ApiError Invalid if its name is
+ * invalid.
+ */
 export function updateManager(call: Call): Manager {
   const name = givenManager(call) || managerOfUserAgent(call.request.headers['user-agent'] ?? '');
   return managerOf(call, name, 'Update');
 }
 
-/** The manager of an apply, which must be named. Throws ApiError Invalid. */
+/**
+ * Returns the field manager of a server-side apply. Throws ApiError Invalid if the `fieldManager` parameter
+ * is missing or invalid.
+ */
 export function applyManager(call: Call): Manager {
   const name = givenManager(call);
   if (name === '') throw badOption('patch', 'fieldManager', 'Required value: is required for apply patch');
   return managerOf(call, name, 'Apply');
 }
 
-/** For what is kept of the past, which a status is not part of. Throws ApiError Invalid. */
+/**
+ * Returns the author to record in the object's history, or undefined for a status write, which history does
+ * not record. Throws ApiError Invalid for an invalid field manager.
+ */
 export function authorOf(call: Call): Author | undefined {
   const { user, verb, path, backend } = call;
   const manager = verb.startsWith('delete') ? undefined : updateManager(call).manager;
@@ -30,7 +42,7 @@ export function authorOf(call: Call): Author | undefined {
   return { user: user.name, manager, nowMs: backend.clock.now() };
 }
 
-/** Throws ApiError Invalid where `force` is asked of something that cannot conflict. */
+/** Throws ApiError Invalid if the `force` parameter is set. It is only meaningful for an apply patch. */
 export function refuseForce(query: URLSearchParams): void {
   if (query.has('force'))
     throw badOption('patch', 'force', 'Forbidden: may not be specified for non-apply patch');
@@ -59,7 +71,10 @@ function givenManager({ query, verb }: Call): string {
   return name;
 }
 
-/** `kubectl/v1.33.0 (linux/amd64) …` is kubectl. */
+/**
+ * Derives a field manager name from a User-Agent. For example, `kubectl/v1.33.0 (linux/amd64) …` gives
+ * `kubectl`.
+ */
 function managerOfUserAgent(userAgent: string): string {
   const [name = ''] = userAgent.split('/', 1);
   const printable = isPrintable(name) ? name : [...name].filter(isPrintable).join('');
@@ -72,7 +87,9 @@ function isPrintable(text: string): boolean {
 
 const optionsOf: Partial<Record<Verb, string>> = { create: 'CreateOptions', update: 'UpdateOptions' };
 
-/** In Kubernetes' words, and with its status: 422. */
+/**
+ * Returns the error for an invalid request option, with the same message and status code (422) as Kubernetes.
+ */
 function badOption(verb: Verb, field: string, problem: string): ApiError {
   const kind = optionsOf[verb] ?? 'PatchOptions';
   return new ApiError('Invalid', `${kind}.meta.k8s.io "" is invalid: ${field}: ${problem}`, {

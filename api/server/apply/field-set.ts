@@ -1,17 +1,17 @@
 /**
- * A set of fields of an object, as a trie: exactly FieldsV1, the form in which managedFields keeps it.
- * `f:<name>` is a member of an object, `k:{"name":"x"}` the item of a list with that key, `v:<json>` an item of
- * a set, `i:<n>` an item by its place, and `.` the field itself where fields inside it are in the set as well.
+ * A set of an object's fields, stored as a trie in the FieldsV1 format of managedFields. `f:<name>` is an
+ * object member, `k:{"name":"x"}` the list item with that key, `v:<json>` an item of a set, and `i:<n>` a
+ * list item by index. `.` marks the field itself as included when fields inside it are included too.
  *
- * Invariant: a node below the root without members is a field; there is no node that stands for nothing. Values
- * are never changed, only made anew.
+ * Invariants: an empty node below the root represents a field, so every node represents at least one field.
+ * Field sets are immutable.
  */
 
 export interface FieldSet {
   readonly [element: string]: FieldSet;
 }
 
-/** The element that stands for the node's own field. */
+/** The FieldsV1 key that marks a node's own field as included in the set. */
 export const self = '.';
 const leaf: FieldSet = Object.freeze({});
 
@@ -22,25 +22,31 @@ export function isEmptySet(set: FieldSet): boolean {
   return true;
 }
 
-/** Whether the field a node stands for is in the set, beside what is inside it. */
+/** Returns whether the node's own field is in the set, as opposed to only fields nested inside it. */
 export function hasSelf(node: FieldSet | undefined): boolean {
   return node !== undefined && (self in node || isEmptySet(node));
 }
 
-/** A node below the root; undefined where neither the field nor anything inside it is in the set. */
+/**
+ * Builds a non-root node. `own` is whether the field itself is included. Returns undefined if neither the
+ * field nor any nested field is included.
+ */
 export function fieldNode(own: boolean, inside: FieldSet): FieldSet | undefined {
   if (isEmptySet(inside)) return own ? leaf : undefined;
   return own ? { [self]: leaf, ...inside } : inside;
 }
 
-/** The elements directly below a node, without the node itself. */
+/** Returns the keys of a node's direct children, excluding the `.` marker. */
 export function elementsIn(node: FieldSet): string[] {
   return Object.keys(node).filter((element) => element !== self);
 }
 
 interface Combination {
   keep: (left: boolean, right: boolean) => boolean;
-  /** Whether what only one side has is taken over as it is. */
+  /**
+   * Whether subtrees that exist only in the left operand are copied to the result. `rightOnly` is the same
+   * for the right operand.
+   */
   leftOnly: boolean;
   rightOnly: boolean;
 }
@@ -57,7 +63,7 @@ export function union(left: FieldSet, right: FieldSet): FieldSet {
   return combine(left, right, unionOf);
 }
 
-/** What is in `left` but not in `right`. */
+/** Returns the fields that are in `left` but not in `right`. */
 export function difference(left: FieldSet, right: FieldSet): FieldSet {
   return combine(left, right, differenceOf);
 }
@@ -94,7 +100,9 @@ export function sameFields(left: FieldSet, right: FieldSet): boolean {
   return isEmptySet(difference(left, right)) && isEmptySet(difference(right, left));
 }
 
-/** Every field of the set as Kubernetes prints paths: `.spec.containers[name="main"].image`. */
+/**
+ * Returns the path of every field in the set, in Kubernetes notation: `.spec.containers[name="main"].image`.
+ */
 export function pathsOf(set: FieldSet, prefix = ''): string[] {
   return elementsIn(set)
     .sort()
@@ -121,14 +129,14 @@ function pathElement(element: string): string {
   }
 }
 
-/** The same set with its elements in order: one set has one text. */
+/** Returns the set with its keys sorted recursively, so that equal sets serialize identically. */
 export function inOrder(set: FieldSet): FieldSet {
   const result: Record<string, FieldSet> = {};
   for (const element of Object.keys(set).sort()) result[element] = inOrder(set[element]!);
   return result;
 }
 
-/** Whether a JSON value is a set in this form. */
+/** Returns whether a JSON value is a valid FieldsV1 set. */
 export function isFieldSet(value: unknown): value is FieldSet {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
   return Object.entries(value).every(([element, node]) => isElement(element) && isFieldSet(node));

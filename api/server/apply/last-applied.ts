@@ -1,6 +1,7 @@
 /**
- * The way from client-side to server-side apply: what kubectl applied last, kept in an annotation, is kubectl's
- * own. Fields that still are as it left them do not conflict when kubectl applies them on the server.
+ * Supports migration from client-side to server-side apply. Fields in the last-applied-configuration
+ * annotation are treated as owned by kubectl: if they are unchanged since then, a server-side apply by
+ * kubectl does not conflict on them.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -12,7 +13,10 @@ import { wholeView } from './tracked-view.ts';
 
 const annotation = 'kubectl.kubernetes.io/last-applied-configuration';
 
-/** The manager for which this holds: `kubectl apply --server-side` without `--field-manager`. */
+/**
+ * The default field manager of `kubectl apply --server-side`. Only this manager may take over last-applied
+ * fields without a conflict.
+ */
 export const kubectlManager = 'kubectl';
 
 export function fieldsOfLastApplied(schema: JsonSchema, live: AnyObject): FieldSet {

@@ -1,6 +1,6 @@
 /**
- * metadata.managedFields: who owns which fields, as entries of Kubernetes' form. One entry per manager,
- * operation and subresource; those of updates also per apiVersion.
+ * Encodes and decodes `metadata.managedFields`, which records field ownership in the Kubernetes format. There
+ * is one entry per manager, operation and subresource; Update entries are also separated by apiVersion.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -15,10 +15,10 @@ export interface Manager {
   subresource?: string;
 }
 
-/** A manager and what it owns. */
+/** A field manager and the fields that it owns. */
 export interface Ownership extends Manager {
   fields: FieldSet;
-  /** When it last changed something. */
+  /** The time at which the manager last changed a field. */
   time?: string;
 }
 
@@ -31,7 +31,10 @@ export function isSameManager(left: Manager, right: Manager): boolean {
   );
 }
 
-/** Expects entries that `managedFieldsCauses` has nothing against; what clients sent long ago has been through it. */
+/**
+ * Decodes managedFields entries. They must be valid according to `managedFieldsCauses`; stored entries were
+ * validated when they were written.
+ */
 export function decodeOwnerships(entries: readonly ManagedFieldsEntry[] = []): Ownership[] {
   return entries.map(
     ({ manager = '', operation = 'Update', apiVersion = '', subresource, time, fieldsV1 }) => ({
@@ -45,7 +48,10 @@ export function decodeOwnerships(entries: readonly ManagedFieldsEntry[] = []): O
   );
 }
 
-/** In Kubernetes' order; owners of nothing are left out. Undefined when nobody owns anything. */
+/**
+ * Encodes field owners as managedFields entries, sorted as in Kubernetes. Managers that own no fields are
+ * omitted. Returns undefined if no entries remain.
+ */
 export function encodeOwnerships(ownerships: readonly Ownership[]): ManagedFieldsEntry[] | undefined {
   const owners = withoutAncient(ownerships.filter(({ fields }) => !isEmptySet(fields)));
   if (owners.length === 0) return undefined;
@@ -77,7 +83,10 @@ function compareText(left = '', right = ''): number {
   return left < right ? -1 : 1;
 }
 
-/** Kubernetes' limit: so many who updated an object are told apart, the oldest become one. */
+/**
+ * The maximum number of Update entries in managedFields, as in Kubernetes. Beyond it, the oldest entries are
+ * merged into one.
+ */
 const maxUpdateManagers = 10;
 const ancientManager = 'ancient-changes';
 
@@ -96,14 +105,17 @@ function withoutAncient(ownerships: readonly Ownership[]): readonly Ownership[] 
   return [...ownerships.filter((ownership) => !old.has(ownership)), ancient];
 }
 
-/** `[{}]`: the way to clear managedFields. An empty list is what clients send that do not know them. */
+/**
+ * Returns whether the entries are `[{}]`, which clears managedFields. An empty list does not clear them,
+ * because clients that are unaware of the field may send one.
+ */
 export function isReset(entries: readonly ManagedFieldsEntry[] | undefined): boolean {
   return entries?.length === 1 && Object.keys(entries[0] ?? {}).length === 0;
 }
 
 const maxManagerLength = 128;
 
-/** What is wrong with entries a client sends. */
+/** Validates client-supplied managedFields entries and returns one cause per problem. */
 export function managedFieldsCauses(entries: readonly unknown[]): Cause[] {
   return entries.flatMap((entry, index) =>
     entryProblems(isJsonObject(entry) ? entry : {}).map(
@@ -130,13 +142,13 @@ function entryProblems(entry: Record<string, unknown>): [field: string, message:
   const texts = { manager, apiVersion, subresource, time };
   for (const [field, value] of Object.entries(texts)) {
     if (typeof value !== 'string' || value.length > maxManagerLength)
-      problems.push([field, `must be text of at most ${maxManagerLength} characters`]);
+      problems.push([field, `must be a string of at most ${maxManagerLength} characters`]);
   }
   if (operation !== 'Apply' && operation !== 'Update')
     problems.push(['operation', 'must be `Apply` or `Update`']);
   if (fieldsType !== undefined && fieldsType !== 'FieldsV1')
     problems.push(['fieldsType', 'must be `FieldsV1`']);
   if (fieldsV1 !== undefined && !isFieldSet(fieldsV1))
-    problems.push(['fieldsV1', 'must be a set in FieldsV1 form']);
+    problems.push(['fieldsV1', 'must be a valid FieldsV1 field set']);
   return problems;
 }

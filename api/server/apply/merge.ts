@@ -1,7 +1,7 @@
 /**
- * An applied configuration merged into the live object, and what its manager no longer applies taken out of
- * it. Keyed lists and sets are merged item by item; everything else that is not an object is replaced.
- * Neither function changes its arguments.
+ * Merges an applied configuration into the live value, without modifying either. Objects are merged member by
+ * member, and keyed lists and sets item by item; all other values are replaced. `withoutFields` then removes
+ * the fields that the manager no longer applies.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -30,8 +30,8 @@ function mergeObjects(
 }
 
 /**
- * The applied order counts; items that only the live list has stay behind the item they stood behind. Doing it
- * again gives the same list.
+ * Merges two lists. Items follow the applied order, and an item that exists only in the live list stays after
+ * the item that preceded it. The merge is idempotent.
  */
 function mergeLists(schema: JsonSchema, live: readonly unknown[], applied: readonly unknown[]): unknown[] {
   const elementOf = elementNamer(schema);
@@ -59,13 +59,19 @@ function mergeLists(schema: JsonSchema, live: readonly unknown[], applied: reado
   return result;
 }
 
-/** Two sets that decide what goes: what the manager owned before, and what anybody owns now. */
+/**
+ * The field sets that determine what an apply removes: the fields that the manager owned before, and the
+ * fields that any manager owns now.
+ */
 export interface Removal {
   before: FieldSet;
   owned: FieldSet;
 }
 
-/** `value` without the fields that are in `before` and not in `owned`; containers emptied by that go too. */
+/**
+ * Returns `value` without the fields that are in `before` but not in `owned`. Objects and lists that become
+ * empty as a result are removed too.
+ */
 export function withoutFields(schema: JsonSchema, value: unknown, removal: Removal): unknown {
   if (Array.isArray(value)) return remainingItems(branchFor(schema, value), value, removal);
   const result: Record<string, unknown> = { ...(value as Record<string, unknown>) };
@@ -87,14 +93,15 @@ function remainingItems(schema: JsonSchema, list: readonly unknown[], removal: R
   });
 }
 
-/** What is left of a field; undefined when nothing is. */
+/** Returns what remains of a field after removal, or undefined if the whole field is removed. */
 function remaining({ schema, value, item }: Child, element: string, { before, owned }: Removal): unknown {
   const was = before[element];
   if (!was) return value;
   const is = owned[element];
   if (!childrenOf(schema, value)) return is ? value : undefined;
   if (hasSelf(is)) return withoutFields(schema, value, { before: was, owned: is ?? noFields });
-  // An item goes as a whole with its last owner: fields inside it make no sense without it.
+  // Remove a whole item once it has no owner, even if other managers own fields inside it; those fields are
+  // meaningless without the item.
   if (hasSelf(was) && (item || isEmpty(value))) return undefined;
   const rest = withoutFields(schema, value, { before: was, owned: is ?? noFields });
   return isEmpty(rest) && !isEmpty(value) ? undefined : rest;

@@ -1,14 +1,17 @@
 /**
- * How a schema divides a value into fields that can have different owners. Members of objects are fields of
- * their own unless the object is atomic; items of lists only where the schema names a key or calls the list a
- * set. Where there is no schema, objects are divided and lists are not.
+ * Splits a value into separately owned fields according to its schema. Each member of an object is a field
+ * unless the object is atomic. List items are fields only if the schema declares the list as a keyed list or
+ * a set. Without a schema, objects are split and lists are atomic.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 
-/** `leaf`: one field, whatever is inside. */
+/**
+ * How a value is split into fields for server-side apply. A `leaf` is a single field regardless of its
+ * contents.
+ */
 export type Shape = 'leaf' | 'object' | 'keyed list' | 'set';
 
 export function shapeOf(schema: JsonSchema, value: unknown): Shape {
@@ -20,15 +23,18 @@ export function shapeOf(schema: JsonSchema, value: unknown): Shape {
   return isJsonObject(value) && schema['x-kubernetes-map-type'] !== 'atomic' ? 'object' : 'leaf';
 }
 
-/** A field inside another. */
+/** A field nested directly inside another value. */
 export interface Child {
   schema: JsonSchema;
   value: unknown;
-  /** An item of a list or of an open map: somebody brought it into being, and owns that beside its fields. */
+  /**
+   * Whether this is an item of a list or a map entry, rather than a declared property. The manager that added
+   * an item owns the item itself as well as its fields.
+   */
   item: boolean;
 }
 
-/** The fields directly inside a value, by their element in a FieldSet; undefined for a leaf. */
+/** Returns the direct child fields of a value, keyed by their FieldsV1 key, or undefined for a leaf. */
 export function childrenOf(schema: JsonSchema, value: unknown): Map<string, Child> | undefined {
   const known = branchFor(schema, value);
   switch (shapeOf(known, value)) {
@@ -55,7 +61,10 @@ function membersOf(schema: JsonSchema, object: Record<string, unknown>): Map<str
   return children;
 }
 
-/** Items that share a key come as one leaf: the list itself. */
+/**
+ * Returns the items of a keyed list or set. Different items with the same key are combined into a single
+ * atomic field.
+ */
 function itemsOf(schema: JsonSchema, list: readonly unknown[]): Map<string, Child> {
   const children = new Map<string, Child>();
   const elementOf = elementNamer(schema);
@@ -69,7 +78,10 @@ function itemsOf(schema: JsonSchema, list: readonly unknown[]): Map<string, Chil
   return children;
 }
 
-/** Names the element of an item in a keyed list or a set. An absent key counts as its default. */
+/**
+ * Returns a function that computes the FieldsV1 key of an item in a keyed list or a set. A missing key field
+ * takes its default value.
+ */
 export function elementNamer(schema: JsonSchema): (item: unknown) => string {
   if (schema['x-kubernetes-list-type'] === 'set') return (item) => `v:${JSON.stringify(item)}`;
   const keys = mapKeysOf(schema);
@@ -81,13 +93,16 @@ export function elementNamer(schema: JsonSchema): (item: unknown) => string {
   };
 }
 
-/** Sorted, as FieldsV1 has them. */
+/** Returns the key fields of a keyed list, sorted as in FieldsV1. */
 export function mapKeysOf(schema: JsonSchema): string[] {
   const keys = schema['x-kubernetes-list-map-keys'];
   return Array.isArray(keys) ? keys.map(String).sort() : [];
 }
 
-/** Of a schema with alternatives, the one that says what is inside. */
+/**
+ * Returns the `anyOf` alternative of the schema that matches the value's type (array or object), or else the
+ * schema itself.
+ */
 export function branchFor(schema: JsonSchema, value: unknown): JsonSchema {
   if (!schema.anyOf || typeof value !== 'object') return schema;
   const wanted = Array.isArray(value) ? 'array' : 'object';

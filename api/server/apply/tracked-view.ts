@@ -1,6 +1,7 @@
 /**
- * The part of an object that managers can own through one of its endpoints: never what the server fills in,
- * the status only through its subresource where there is one.
+ * Selects the part of an object that field managers can own through a given endpoint. Server-populated
+ * metadata is always excluded. If the kind has a status subresource, the status can be owned only through
+ * that subresource.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject, ObjectMeta } from '../../meta/object-meta.ts';
@@ -32,7 +33,10 @@ export function trackedView(
   return view;
 }
 
-/** The part of a configuration that its manager claims; empty metadata claims nothing. */
+/**
+ * Returns the part of an applied configuration that its manager takes ownership of. Empty metadata is left
+ * out.
+ */
 export function appliedView(
   kind: Pick<AnyKind, 'statusSubresource'>,
   configuration: AnyObject,
@@ -42,7 +46,7 @@ export function appliedView(
   return Object.keys(metadata ?? {}).length === 0 ? rest : { metadata, ...rest };
 }
 
-/** Everything that anybody can own through any endpoint. */
+/** Returns all fields of the object that a manager can own through any endpoint, including the status. */
 export function wholeView(object: AnyObject): TrackedView {
   return trackedView({ statusSubresource: false }, object, undefined);
 }

@@ -1,7 +1,7 @@
 /**
- * Keeps managedFields true on ordinary writes: what a create, update or patch changed belongs to its manager
- * and to nobody else, and nobody owns what is not there. Costs nothing for objects that nobody tracks: those
- * Gantry's own components create (docs/design/0004-server-side-apply.md).
+ * Updates managedFields on non-apply writes. The manager of a create, update or patch becomes the sole owner
+ * of the fields that it changed, and removed fields lose their owners. Objects created by Gantry's own
+ * components are not tracked and incur no cost (docs/design/0004-server-side-apply.md).
  */
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
@@ -22,15 +22,21 @@ import {
 } from './managed-fields.ts';
 import { type TrackedView, trackedView } from './tracked-view.ts';
 
-/** Says who owns which fields of a new object. */
+/** A function that sets the managedFields of a new object. */
 export type Track = (call: Call, object: AnyObject) => void;
 
-/** What a new object is tracked by: who sends `[{}]` as its managedFields wants nobody to own any. */
+/**
+ * Returns the function that sets a new object's managedFields. If the client sent `[{}]` as managedFields,
+ * tracking is disabled and the function does nothing.
+ */
 export function trackerOf({ metadata }: AnyObject): Track {
   return isReset(metadata.managedFields) ? () => {} : trackCreate;
 }
 
-/** Writes `managedFields` of a new object, stamped already; whoever creates it owns all of it. */
+/**
+ * Sets `managedFields` on a new object so that its creator owns every field. The object must already have its
+ * creationTimestamp.
+ */
 export function trackCreate(call: Call, object: AnyObject): void {
   if (isComponent(call.user)) return;
   const { kind, schema } = call.served;
@@ -42,24 +48,29 @@ export function trackCreate(call: Call, object: AnyObject): void {
 
 export interface TrackedUpdate {
   old: AnyObject;
-  /** What will be stored; gets its `managedFields`. */
+  /** The object to be stored. Its `managedFields` are updated in place. */
   next: AnyObject;
-  /** The managedFields of the request's object. */
+  /** The managedFields that the client sent in the request. */
   given: readonly ManagedFieldsEntry[] | undefined;
 }
 
-/** Throws ApiError Invalid for managedFields that are not well-formed. */
+/**
+ * Updates managedFields for an update or a non-apply patch. Throws ApiError Invalid if the client sent
+ * malformed managedFields.
+ */
 export function trackUpdate(call: Call, update: TrackedUpdate): void {
   setOwnerships(update.next, ownershipsAfter(call, update));
 }
 
 function ownershipsAfter(call: Call, { old, next, given }: TrackedUpdate): readonly Ownership[] {
   const ownerships = ownershipsBefore(call, old, given);
-  // Who did not track an object from the start cannot say who owned it: the first apply settles that.
+  // An object without managedFields stays untracked, because its earlier owners are unknown. The first apply
+  // starts tracking.
   if (ownerships.length === 0) return [];
   const touched = touchedParts(call, old, next);
   if (!touched) return ownerships;
-  // An autoscaler owns the replicas it has set: else whoever applies would take them back unawares.
+  // Record scale writes even by Gantry's components, so that an autoscaler owns `replicas`. Otherwise an
+  // apply would silently reset the replica count.
   const isRecorded = !isComponent(call.user) || call.path.subresource === 'scale';
   const mine = isRecorded ? updateManager(call) : undefined;
   if (!mine && !ownerships.some(({ fields }) => ownsPartOf(fields, touched))) return ownerships;
@@ -89,7 +100,10 @@ function ownershipsBefore(
   return decodeOwnerships(given);
 }
 
-/** The top-level fields that differ; undefined when none does. Everything else need not be looked at. */
+/**
+ * Returns the old and new values of the top-level fields that differ, or undefined if none does. Only these
+ * fields need a detailed comparison.
+ */
 function touchedParts(
   { served, path }: Call,
   old: AnyObject,
@@ -121,7 +135,10 @@ export function setOwnerships(object: AnyObject, ownerships: readonly Ownership[
   else delete object.metadata.managedFields;
 }
 
-/** Gantry's own processes; only certificates of the cluster's CA carry such names. */
+/**
+ * Returns whether the user is one of Gantry's own components. Only certificates issued by the cluster CA can
+ * carry these names.
+ */
 function isComponent(user: User): boolean {
   return user.name.startsWith('system:gantry-') || nodeNameOf(user) !== undefined;
 }

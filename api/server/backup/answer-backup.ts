@@ -1,6 +1,7 @@
 /**
- * `GET /backup` answers with all that the store holds, as one file; `POST /restore` puts such a file back, and with
- * `?dryRun=All` only says what that would change. Both are for those who may do everything.
+ * The backup and restore endpoints. `GET /backup` returns the contents of the store as one file. `POST
+ * /restore` restores such a file; with `?dryRun=All` it only reports what would change. Both require cluster
+ * administrator permissions.
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';
@@ -19,7 +20,7 @@ import type { Step } from './decide-restore.ts';
 import { openEntries } from './open-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 
-/** Of the file, which is compressed. */
+/** The maximum size of an uploaded backup file, in its compressed form. */
 const maxFileBytes = 1024 ** 3;
 
 interface RestoreRequest {
@@ -28,7 +29,10 @@ interface RestoreRequest {
   user: User;
 }
 
-/** Throws ApiError BadRequest, before it changes anything, if the file is not a complete backup. */
+/**
+ * Handles `POST /restore`. Throws ApiError BadRequest, before changing anything, if the file is not a
+ * complete backup.
+ */
 export async function answerRestore(
   backend: Backend,
   { request, query, user }: RestoreRequest,
@@ -39,7 +43,7 @@ export async function answerRestore(
   const backup = await openEntries(backend, await readBackup(await fileOf(request)), { withoutSecrets });
   if (isTrial) return jsonResponse(200, report(backup, await planRestore(backend, backup)));
   const { time, revision } = backup;
-  backend.logger.warn({ user: user.name, time, revision }, 'putting back a backup');
+  backend.logger.warn({ user: user.name, time, revision }, 'restoring a backup');
   return jsonResponse(200, report(backup, await restore(backend, backup)));
 }
 
@@ -67,13 +71,16 @@ async function fileOf(request: ApiRequest): Promise<Buffer> {
   for await (const chunk of request.bodyStream()) {
     bytes += chunk.length;
     if (bytes > maxFileBytes)
-      throw new ApiError('RequestEntityTooLarge', `the file is over the limit of ${maxFileBytes} bytes`);
+      throw new ApiError(
+        'RequestEntityTooLarge',
+        `the backup file exceeds the limit of ${maxFileBytes} bytes`,
+      );
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
 }
 
-/** What people want to know of it. */
+/** Returns the response body of a restore: the backup's metadata and the list of user-visible changes. */
 function report({ time, cluster, revision, entries }: Backup, steps: readonly Step[]): object {
   const changes = steps.flatMap(({ told }) => {
     if (!told) return [];

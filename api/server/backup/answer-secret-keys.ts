@@ -1,6 +1,7 @@
 /**
- * `GET /secret-keys` says which keys Secrets are encrypted with, and how many with each; `POST` makes a new one. `GET /secret-keys/content`
- * gives the keys themselves, to other API servers and to be kept elsewhere, and `POST` takes some back.
+ * The endpoints for Secret encryption keys. `GET /secret-keys` lists the keys and how many Secrets each one
+ * encrypts, and `POST` rotates to a new key. `GET /secret-keys/content` exports the key material, for other
+ * API servers or for safekeeping, and `POST` imports keys.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
@@ -18,7 +19,10 @@ interface KeysRequest {
   user: User;
 }
 
-/** Whether another API server is fetching the keys, which needs no further permission. */
+/**
+ * Returns whether the request is another API server fetching the encryption keys, which needs no further
+ * authorization.
+ */
 export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
   return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;
 }
@@ -32,21 +36,21 @@ export async function answerSecretKeys(
   if (path === secretKeysContentPath) {
     if (method === 'POST' && secretKeys) {
       await request.receiveBody?.();
-      const added = parseKeys(request.body.toString(), 'the file');
-      if (added.length === 0) throw new ApiError('BadRequest', 'the file has no key');
+      const added = parseKeys(request.body.toString(), 'the uploaded key file');
+      if (added.length === 0) throw new ApiError('BadRequest', 'the uploaded key file contains no keys');
       await secretKeys.add(added);
-      logger.warn({ user: user.name, keys: added.map(({ id }) => id) }, 'keys for Secrets were added');
+      logger.warn({ user: user.name, keys: added.map(({ id }) => id) }, 'imported Secret encryption keys');
       return jsonResponse(200, { added: added.map(({ id }) => id) });
     }
     if (method !== 'GET') throw methodNotAllowed(method);
-    if (!isKeyExchange(asked)) logger.warn({ user: user.name }, 'the keys of all Secrets were read');
+    if (!isKeyExchange(asked)) logger.warn({ user: user.name }, 'exported the Secret encryption keys');
     return bytesResponse(200, Buffer.from(printKeys(secretKeys?.keys ?? [])), {
       'content-type': 'text/plain',
     });
   }
   if (method === 'POST' && secretKeys) {
     const { id, made } = await secretKeys.rotate();
-    logger.warn({ user: user.name, key: id }, 'a new key encrypts Secrets');
+    logger.warn({ user: user.name, key: id }, 'rotated the Secret encryption key');
     return jsonResponse(201, { id, made });
   }
   if (method !== 'GET') throw methodNotAllowed(method);

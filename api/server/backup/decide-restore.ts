@@ -1,13 +1,15 @@
 /**
- * What a restore writes: pure, from the store as it is and as it was. Two cases (docs/design/0027):
+ * Computes the writes of a restore from the backup and the current store contents. Has no side effects. There
+ * are two cases (docs/design/0027):
  *
- *   the same cluster   what people wish for is put back; what was made of it since, and runs, stays as it is now and is
- *                      adapted by the controllers as after any change
- *   another one        (a new, empty one after a loss) everything is put back, tasks included: nodes that still run them
- *                      go on with them
+ * - Restoring to the same cluster resets the desired state. Objects that controllers derived from it,
+ *   including running tasks, are left as they are, and the controllers reconcile them as after any other
+ *   change.
+ * - Restoring to a different cluster (a new, empty one after a loss) restores everything, including tasks, so
+ *   nodes that still run those tasks keep them running.
  *
- * Invariants: nothing that holds data is removed; no task is forgotten while it runs, it is ended; decided again over what
- * was written, there is nothing left to do.
+ * Invariants: objects that hold data are never deleted; a running task is terminated rather than dropped from
+ * the store; and planning again after a restore yields no further writes.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -20,25 +22,34 @@ import { type Entry, type Item, makerOf, type RegistryState } from './registry-s
 
 export type Effect = 'put back' | 'change' | 'remove' | 'end';
 
-/** One key to write. */
+/** One write to the store during a restore. */
 export interface Step {
   key: string;
-  /** What the key holds now, 0 for nothing: the step is only right for that. */
+  /**
+   * The key's expected current revision, or 0 if the key must not exist. The write is valid only at that
+   * revision.
+   */
   modRevision: number;
-  /** Undefined: the key goes. */
+  /** The value to write, or undefined to delete the key. */
   value: Buffer | undefined;
-  /** For people; absent for what only follows from other steps. */
+  /** The change to report to the user. Unset for writes that are only a consequence of other writes. */
   told?: { effect: Effect; object: AnyObject };
 }
 
-/** The object as a delete leaves it; undefined when nothing has to be waited for. */
+/**
+ * Returns the object marked for deletion, or undefined if it can be removed immediately (no finalizers or
+ * grace period to wait for).
+ */
 export type EndObject = (item: Item) => AnyObject | undefined;
 
 const tasks = kindId(names.Task);
 const nodes = kindId(names.Node);
 const namespaces = kindId(names.Namespace);
 const claims = kindId(names.PersistentVolumeClaim);
-/** What is there, whatever anybody wishes. */
+/**
+ * Kinds that describe existing infrastructure or data rather than desired state. A restore to the same
+ * cluster does not delete or roll back these objects.
+ */
 const found = new Set([nodes, claims, kindId(names.PersistentVolume), kindId(names.ServiceCIDR)]);
 
 export function decideRestore(saved: RegistryState, now: RegistryState, end: EndObject): Step[] {
@@ -47,14 +58,17 @@ export function decideRestore(saved: RegistryState, now: RegistryState, end: End
   return steps.filter(({ key }) => !isMachineRecord(key, now.objects.has(key)));
 }
 
-/** Of the same cluster. */
+/** Plans a restore to the cluster that the backup was taken from. */
 class Return {
   readonly #saved: RegistryState;
   readonly #now: RegistryState;
   readonly #end: EndObject;
   readonly #staying = new Map<Item, boolean>();
   readonly #claimNamespaces: Set<string | undefined>;
-  /** Keys of objects that will be there as they were saved, and as they are now. */
+  /**
+   * The keys of objects that will be restored from the backup (`#restored`) and of objects that keep their
+   * current state (`#retained`).
+   */
   readonly #back = new Set<string>();
   readonly #kept = new Set<string>();
 
@@ -70,7 +84,7 @@ class Return {
     return [...present, ...absent, ...this.#claimSteps()];
   }
 
-  /** For an object that there is. */
+  /** Returns the write, if any, for an object that currently exists. */
   #presentStep(item: Item): Step | undefined {
     const { key, modRevision } = item;
     const old = this.#saved.objects.get(key);
@@ -88,19 +102,23 @@ class Return {
     return endStep(item, this.#end, makerOf(item) === undefined || item.kindId === tasks);
   }
 
-  /** The garbage collector would delete a claim together with an owner that the restore removes. Undefined: it has none. */
+  /**
+   * Returns the PersistentVolumeClaim without references to owners that the restore deletes, so that the
+   * garbage collector does not delete the claim too. Returns undefined if it has no such owners.
+   */
   #withoutRemovedOwners({ object }: Item): AnyObject | undefined {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
     const ownerReferences = before.filter(({ uid }) => {
       const owner = this.#now.withUid(uid);
-      // A claim of a task is ephemeral, or is already being deleted by a scale-down.
+      // Keep references to tasks: a claim owned by a task is ephemeral, or is already being deleted by a
+      // scale-down.
       return !owner || owner.kindId === tasks || this.#stays(owner);
     });
     if (ownerReferences.length === before.length) return undefined;
     return { ...object, metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata };
   }
 
-  /** For an object that there was. */
+  /** Returns the write, if any, for an object that is in the backup but no longer exists. */
   #absentStep(item: Item): Step | undefined {
     if (this.#now.objects.has(item.key) || !this.#comesBack(item)) return undefined;
     this.#back.add(item.key);
@@ -109,11 +127,14 @@ class Return {
     return { ...putStep({ key: item.key, modRevision: 0 }, object), ...told };
   }
 
-  /** What somebody made stays with whom it was made for; the rest if it was there. */
+  /**
+   * Returns whether an existing object survives the restore. A controller-owned object survives if its owner
+   * does; most other objects survive only if they are in the backup.
+   */
   #stays(item: Item): boolean {
     const known = this.#staying.get(item);
     if (known !== undefined) return known;
-    // Whoever is its own owner, in a circle, is nobody's.
+    // Record `false` before recursing, so that an ownership cycle terminates and its objects do not survive.
     this.#staying.set(item, false);
     const stays = this.#hasReason(item);
     this.#staying.set(item, stays);
@@ -130,7 +151,11 @@ class Return {
     return owner !== undefined && this.#stays(owner);
   }
 
-  /** Whoever looks after what is gone decides whether it is to be there. */
+  /**
+   * Returns whether a deleted object is restored from the backup. A controller-owned object is restored only
+   * together with its owner; if the owner still exists, its controller decides whether to recreate the
+   * object.
+   */
   #comesBack(item: Item): boolean {
     const maker = makerOf(item);
     if (item.object.metadata.deletionTimestamp !== undefined || item.kindId === nodes) return false;
@@ -140,7 +165,10 @@ class Return {
     return owner !== undefined && owner !== item && this.#comesBack(owner);
   }
 
-  /** Addresses and ports belong to whoever has them afterwards. */
+  /**
+   * Returns the writes that make the IP address and port allocation records match the objects that exist
+   * after the restore.
+   */
   #claimSteps(): Step[] {
     const wanted = new Map<string, Entry>();
     for (const [state, holders] of [
@@ -153,16 +181,22 @@ class Return {
   }
 }
 
-/** The backup has an earlier namespace of this name that was being deleted: restoring that would delete the new claims. */
+/**
+ * Returns whether the backup holds an earlier object of the same name, such as a namespace, that was being
+ * deleted. Restoring that namespace would delete the PersistentVolumeClaims created since.
+ */
 function isFormer({ object: { metadata } }: Item, item: Item): boolean {
   return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
 }
 
-/** `item` as it was wished for; undefined when that is what it is. What was seen of it since stays true. */
+/**
+ * Returns `item` with its desired state reset to the backup and its current status retained, or undefined if
+ * nothing differs.
+ */
 function wishedAgain(old: Item, item: Item): AnyObject | undefined {
   const { status: _before, metadata, ...wish } = old.object;
   const { status, metadata: current, ...present } = item.object;
-  // A namespace that is going says so there.
+  // Take a Namespace's status from the backup, because its status records whether it is terminating.
   const observed = item.kindId === namespaces ? old.object.status : status;
   const isOther = !sameJson(wish, present);
   const isSame = !isOther && sameJson(settled(metadata), settled(current)) && sameJson(observed, status);
@@ -172,7 +206,10 @@ function wishedAgain(old: Item, item: Item): AnyObject | undefined {
   return { ...wish, metadata: next, ...(observed === undefined ? {} : { status: observed }) } as AnyObject;
 }
 
-/** Without what only counts and tells of changes. */
+/**
+ * Returns the metadata without `generation` and `managedFields`, which only track changes and are ignored in
+ * comparisons.
+ */
 function settled({
   generation: _generation,
   managedFields: _fields,
@@ -181,7 +218,10 @@ function settled({
   return rest;
 }
 
-/** Of another cluster: all is as it was, but for the nodes that have joined. */
+/**
+ * Plans a restore to a different cluster: the store is replaced by the backup, except that nodes that have
+ * already joined are retained.
+ */
 function replacement(saved: RegistryState, now: RegistryState, end: EndObject): Step[] {
   const steps: Step[] = [];
   for (const old of saved.objects.values()) {
@@ -209,7 +249,10 @@ function joinedAgain(old: Item, { object }: Item): AnyObject {
   };
 }
 
-/** A copy of a task that must never run twice may have followed it after the backup: it is ended, not gone on with. */
+/**
+ * Returns the object to restore. An unfinished AtMostOnce task is restored as terminating, because a
+ * replacement may have been started after the backup was taken.
+ */
 function orEnded(item: Item, end: EndObject): AnyObject {
   const mustEnd = item.kindId === tasks && item.object.spec?.['runPolicy'] === 'AtMostOnce' && !isOver(item);
   return (mustEnd && end(item)) || item.object;
@@ -240,7 +283,7 @@ function recordSteps(wanted: ReadonlyMap<string, Entry>, current: readonly Entry
 
 const isClaim = ({ key }: Entry): boolean => isClaimKey(key);
 
-/** The key of the object that has it. */
+/** Returns the store key of the object that holds an IP address or port allocation. */
 function holderOf({ value }: Entry): string {
   return JSON.parse(value.toString()) as string;
 }
@@ -249,7 +292,10 @@ function isOver({ object }: Item): boolean {
   return isTerminal(object.status?.['phase'] as TaskPhase | undefined);
 }
 
-/** A task nobody would make again, to be placed anew: its node may have given its room away. */
+/**
+ * Resets a standalone task, which no controller would recreate, to Pending so that it is scheduled again. Its
+ * former node may no longer have capacity for it.
+ */
 function unplaced({ status: _status, spec, ...rest }: AnyObject): AnyObject {
   const { nodeName: _node, ...wish } = spec ?? {};
   return { ...rest, spec: wish, status: { phase: 'Pending' } };

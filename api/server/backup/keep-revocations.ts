@@ -1,7 +1,8 @@
 /**
- * Adjusts a backup so that restoring it undoes no certificate revocation: the result has those of the cluster and of the
- * backup together. The progress of a rotation describes files on the machines, which a restore does not change, so it is
- * never taken from a backup. Join tokens and removed nodes are kept by machine-records.ts. Pure.
+ * Adjusts a backup so that restoring it does not undo certificate revocations: the result contains the
+ * revocations of both the cluster and the backup. Rotation progress is never taken from the backup, because
+ * it describes files on the machines, which a restore does not change. machine-records.ts preserves join
+ * tokens and removed nodes. Pure functions.
  */
 import type { RecordData } from '../../kinds/access/credentials-record.ts';
 import { Revocations } from '../../kinds/access/revocations.ts';
@@ -14,7 +15,10 @@ import type { Entry, RegistryState } from './registry-state.ts';
 
 const recordKey = storeKey(names.ConfigMap, credentialsKey);
 
-/** The entries to restore instead of `saved`. */
+/**
+ * Returns the backup's entries with the credentials ConfigMap replaced by one that also has the cluster's
+ * current revocations.
+ */
 export function keepRevocations(saved: readonly Entry[], now: RegistryState): Entry[] {
   const entries = new Map(saved.map((entry) => [entry.key, entry]));
   const savedRecord: AnyObject | undefined =
