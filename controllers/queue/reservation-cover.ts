@@ -1,9 +1,11 @@
 /**
- * A queue is charged for the units of a Reservation. Tasks that use the Reservation are not charged again as far as they fit into these
- * units: they are "covered". Pure.
+ * Avoids charging a queue twice for a Reservation. The queue is charged for the Reservation's units
+ * (placeholder tasks), so tasks that fit inside those units are not charged again: they are "covered". Pure
+ * functions.
  *
- * The scheduler may still place a covered task elsewhere, and it is then charged in full. If that puts the queue over its limit, the queue
- * gives up its units, so that a Reservation never adds to what a queue can hold.
+ * The scheduler may still place a covered task elsewhere, and it is then charged in full. If that puts the
+ * queue over its limit, the queue gives up its units, so that a Reservation never increases what a queue can
+ * hold.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -22,28 +24,31 @@ import type { QueueTerms } from './ledger.ts';
 import { type Applicant, byTurn, type Leftover } from './share-out.ts';
 
 export interface Cover {
-  /** Of the tasks that the applicant holds. */
+  /** How many of the applicant's admitted tasks are covered by the Reservation. */
   held: number;
-  /** Further tasks that it can have at no charge. */
+  /** How many more tasks the applicant can start inside the Reservation without a charge. */
   more: number;
 }
 
 export interface Coverage {
-  /** By uid of the applicant. */
+  /** The Reservation coverage of each applicant, by uid. */
   covers: ReadonlyMap<string, Cover>;
-  /** Whether the queue must give up its units. */
+  /** Whether the queue is over its limit and must give up its Reservation units. */
   isOverdrawn: boolean;
 }
 
-/** All of one queue. */
+/** The applicants and tasks that belong to one queue. */
 export interface QueueContent {
   applicants: readonly Applicant[];
   tasks: readonly Task[];
-  /** What is counted beside the applicants, and does not end by itself. */
+  /**
+   * Other usage that is charged to the queue and is not about to terminate, such as tasks of Mesos
+   * frameworks.
+   */
   launched: readonly Leftover[];
 }
 
-/** The units that hold capacity on a node at the expense of a queue. */
+/** Returns the Reservation units (placeholder tasks) that are bound to a node and charged to a queue. */
 export function placedUnits(tasks: readonly Task[]): Task[] {
   return tasks.filter(
     (task) =>
@@ -91,7 +96,7 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
   const used = usage(({ held }) => held);
   if (exceeds(used)) return { covers, isOverdrawn: false };
 
-  // A unit holds resources, not places in the limit of pods.
+  // Units reserve resources but not pod count, so covered tasks still count against the queue's `pods` limit.
   let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
   for (const user of users) {
     const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));
@@ -105,7 +110,7 @@ function applicantUid(task: Task): string | undefined {
   return isStandalone(task) ? task.metadata.uid : controllerOf(task)?.uid;
 }
 
-/** Puts up to `most` tasks into the units, as binding would; gives how many fit. */
+/** Packs up to `most` tasks into the Reservation's units, as binding would, and returns how many fit. */
 function fill(rooms: readonly UnitRoom[], requests: ResourceAmounts, most: number): number {
   let count = 0;
   for (; count < most; count++) {
@@ -116,7 +121,10 @@ function fill(rooms: readonly UnitRoom[], requests: ResourceAmounts, most: numbe
   return count;
 }
 
-/** The part of an applicant that competes for the queue's share. */
+/**
+ * Returns the applicant without its Reservation-covered tasks. Only this remainder competes for queue
+ * capacity.
+ */
 export function uncoveredPart(applicant: Applicant, { held, more }: Cover): Applicant {
   const { wanted, minMember, tasks } = applicant;
   return {

@@ -1,65 +1,72 @@
 /**
- * How many tasks each job in a queue may have. Pure.
+ * The queue admission algorithm: decides how many tasks each queued job may run. Pure functions.
  *
- *   1  a job keeps what it has and what is reserved for it, as long as it wants it
- *   2  a queue gets what is guaranteed to it; if others have borrowed it, they lose as many tasks as it takes
- *   3  what is left goes, portion by portion, to the queue that has borrowed least (weighted DRF)
- *   4  a job that still waits gets what jobs of its queue have that it may displace: the rules of preemption hold
+ * 1. A job keeps its admitted and reserved tasks for as long as it needs them.
+ * 2. Each queue gets its guarantee. Queues that have borrowed that capacity lose as many tasks as necessary.
+ * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted DRF).
+ * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
+ * preemption rules.
  *
- * Within a queue the higher priority goes first, then the older job; one that does not fit lets later ones go ahead.
- * A gang gets its first `minMember` tasks at once, and loses its last ones so.
+ * Within a queue, jobs are ordered by priority and then by age. A job that does not fit does not block later
+ * jobs. A gang gains and loses its first `minMember` tasks all at once.
  *
- * Invariant: what 2 to 4 give can be there at the same time. Where tasks are still ending, it is reserved for the job
- * until they have ended: nobody else gets the room, and no more tasks end for it.
+ * Invariant: everything granted in steps 2 to 4 fits at the same time. Capacity that terminating tasks still
+ * use is reserved for the receiving job, so no other job takes it and no further tasks are preempted for it.
  */
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { Ledger, type QueueTerms } from './ledger.ts';
 
 export interface Applicant {
-  /** Of its queue. */
+  /** The name of the applicant's queue. */
   queue: string;
   uid: string;
   priority: number;
   createdMs: number;
-  /** Tasks it wants at once. */
+  /** The number of tasks that the applicant needs to run concurrently. */
   wanted: number;
   minMember: number;
-  /** Tasks it may have by now, those it gets beside them once others have ended, and those that it may have or that have not ended. */
+  /**
+   * The number of admitted tasks. `reserved` counts further tasks to admit once preempted tasks have
+   * terminated. `held` counts tasks that are admitted or still terminating.
+   */
   tasks: number;
   reserved: number;
   held: number;
-  /** Of one task. */
+  /** The resource requests of a single task. */
   requests: ResourceAmounts;
-  /** `namespace/name` of the Reservation that its tasks use (reservation-cover.ts). */
+  /** The `namespace/name` of the Reservation that the applicant's tasks use (see reservation-cover.ts). */
   reservation?: string | undefined;
 }
 
-/** Tasks that no job has, and that have not ended. */
+/** An active task that is charged to a queue but belongs to none of the queue's jobs. */
 export interface Leftover {
   queue: string;
   requests: ResourceAmounts;
 }
 
 export interface Shares {
-  /** By uid: how many tasks the job may have from now on. */
+  /** The number of tasks that each job may run from now on, by job uid. */
   tasks: ReadonlyMap<string, number>;
-  /** The same: how many more once others have ended. */
+  /** The number of additional tasks that each job gets once preempted tasks have terminated, by job uid. */
   reserved: ReadonlyMap<string, number>;
-  /** What is counted for each queue when that is written. */
+  /** The usage of each queue once these admissions are written. */
   ledger: Ledger;
 }
 
 export interface Applications {
   queues: readonly QueueTerms[];
   jobs: readonly Applicant[];
-  /** Of jobs that are gone: they end by themselves. */
+  /** Tasks of deleted jobs, which will terminate without any action by the queue. */
   leftovers?: readonly Leftover[];
-  /** Of frameworks: they have their room as long as they want. */
+  /** Tasks launched by Mesos frameworks. The queue never reclaims their capacity. */
   launched?: readonly Leftover[];
 }
 
-/** A job gets a hundredth of what it wants at a time, so that sharing out many tasks takes few steps. */
+/**
+ * Spare capacity is granted in portions of 1% of a job's desired tasks, so that allocating many tasks takes
+ * few steps.
+ */
 const portionsPerJob = 100;
 
 export function shareOut(applications: Applications): Shares {
@@ -73,7 +80,7 @@ interface Gift {
 
 interface Borrower {
   queue: QueueTerms;
-  /** Of its jobs, those with tasks. */
+  /** The queue's jobs that have admitted tasks. */
   jobs: Applicant[];
 }
 
@@ -82,9 +89,9 @@ class ShareOut {
   readonly #jobs = new Map<string, Applicant[]>();
   readonly #leftovers: readonly Leftover[];
   readonly #launched: readonly Leftover[];
-  /** By all jobs, and what is reserved for them, before anything is decided. */
+  /** The total admitted and reserved resources of all jobs before this round. */
   readonly #had: ResourceAmounts = {};
-  /** As it will be when all that is to end has ended. */
+  /** The projected usage after all preempted tasks have terminated. */
   readonly #ledger: Ledger;
   readonly #tasks = new Map<Applicant, number>();
   readonly #gifts: Gift[] = [];
@@ -159,23 +166,29 @@ class ShareOut {
     }
   }
 
-  /** As many as may be given at once; nothing of a gang before its first members fit. */
+  /** Returns `count`, or 0 if that many tasks would leave a gang below its minMember. */
   #wholePortion(job: Applicant, count: number): number {
     return this.#countOf(job) + count < job.minMember ? 0 : count;
   }
 
-  /** Those with tasks, in their order. */
+  /** Returns the queue's jobs that have admitted tasks, in queue order. */
   #atWork(queue: QueueTerms): Applicant[] {
     return this.#jobsOf(queue).filter((job) => this.#countOf(job) > 0);
   }
 
-  /** The last one with tasks that asks for any of these resources. Drops those at the end that have lost theirs: it is asked for each task. */
+  /**
+   * Returns the last job that has tasks and requests any of these resources. Trailing jobs without tasks are
+   * removed from `jobs`, because this runs once per preempted task.
+   */
   #lastOf(jobs: Applicant[], resources: readonly string[]): Applicant | undefined {
     while (jobs.length > 0 && this.#countOf(jobs.at(-1)!) === 0) jobs.pop();
     return jobs.findLast((job) => this.#countOf(job) > 0 && asksFor(job, resources));
   }
 
-  /** Takes a task, or a gang, from the last job of the queue that has borrowed most. False when nobody has borrowed any. */
+  /**
+   * Reclaims one task, or a whole gang, from the last job of the queue that has borrowed the most. Returns
+   * false if no queue has borrowed the missing resources.
+   */
   #takeBack(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
       (left, right) => this.#ledger.borrowedShare(right.queue) - this.#ledger.borrowedShare(left.queue),
@@ -200,7 +213,10 @@ class ShareOut {
     }
   }
 
-  /** False when the job wants no more, or there is no room for it. */
+  /**
+   * Grants one portion of spare capacity to a job. Returns false if the job needs no more tasks or the
+   * portion does not fit.
+   */
   #lendTo(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
     const { requests, wanted, minMember } = job;
     const lacking = wanted - this.#countOf(job);
@@ -216,7 +232,7 @@ class ShareOut {
     for (const job of this.#jobsOf(queue)) {
       if (this.#countOf(job) >= job.wanted) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
-      // Whoever comes after it may displace even fewer.
+      // Jobs are sorted by priority, so if this job has nothing to preempt, no later job does either.
       const limit = victimLimit(job.priority);
       if (!last || last.priority >= limit) return;
       const lesser = this.#atWork(queue).filter(({ priority }) => priority < limit);
@@ -228,7 +244,10 @@ class ShareOut {
     }
   }
 
-  /** For so many more tasks, by taking from lesser jobs, the last ones first. False when that is too little: then nothing is taken. */
+  /**
+   * Frees capacity for `portion` more tasks by preempting lower-priority jobs, last in queue order first. If
+   * that is not enough, undoes the preemptions and returns false.
+   */
   #makeRoom(
     queue: QueueTerms,
     { job, portion, lesser }: { job: Applicant; portion: number; lesser: Applicant[] },
@@ -246,13 +265,16 @@ class ShareOut {
     return false;
   }
 
-  /** One task, or what would be too little of a gang. */
+  /** Removes one task from a job, or all of its tasks if a gang would fall below minMember. */
   #takeFrom(queue: QueueTerms, job: Applicant): void {
     const count = this.#countOf(job) - 1;
     this.#set(queue, job, count < job.minMember ? 0 : count);
   }
 
-  /** Gifts in their order, as far as there is room beside all that has not ended. */
+  /**
+   * Applies the grants in order, as far as they fit alongside the tasks that have not terminated yet. The
+   * remainder becomes reserved.
+   */
   #whatCanBeNow(): Shares {
     const ledger = new Ledger(this.#queues, this.#had);
     const terms = new Map(this.#queues.map((queue) => [queue.name, queue]));
@@ -270,7 +292,7 @@ class ShareOut {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.room(queue, job.requests);
-      // Some of it may have been taken back for another.
+      // Part of this grant may have been reclaimed later for another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

@@ -1,6 +1,6 @@
 /**
- * Why does a queue not let in all tasks of a job, and what would change that? Each idea is tried with the controller's own
- * decision before it is told. Pure.
+ * Explains why a queue has not admitted all tasks of a job, and suggests changes that would help. Each
+ * suggestion is verified by running the controller's own admission logic. Pure functions.
  */
 import type { Job, Queue } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -16,7 +16,7 @@ import { type QueueView, settledQueues } from './decide.ts';
 
 export interface WhyWaiting {
   message: string;
-  /** `if …`: then it would have so many tasks. */
+  /** Suggested changes, each phrased as `if …`, with the number of tasks that would then be admitted. */
   ideas: { text: string; tasks: number }[];
 }
 
@@ -25,16 +25,16 @@ interface Idea {
   view: QueueView;
 }
 
-/** Of jobs whose end would help, the first so many are enough; of very many, not all are tried. */
+/** The maximum number of jobs suggested as "if this job finished". At most `maxTries` jobs are evaluated. */
 const maxJobs = 3;
 const maxTries = 100;
 
 export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   const { queue: name = '' } = job.spec;
   const queue = view.queues.find(({ metadata }) => metadata.name === name);
-  if (!queue) return { message: `there is no queue ${JSON.stringify(name)}`, ideas: [] };
+  if (!queue) return { message: `queue ${JSON.stringify(name)} not found`, ideas: [] };
   if (queue.metadata.deletionTimestamp !== undefined)
-    return { message: `queue ${name} is being deleted and lets nobody in`, ideas: [] };
+    return { message: `queue ${name} is being deleted and admits no tasks`, ideas: [] };
   const { tasks: now, used, usedByAll } = outcomeOf(view, job);
   const working = (ideas: readonly Idea[]): WhyWaiting['ideas'] =>
     ideas
@@ -43,7 +43,7 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   const requests = taskRequests(job.spec.template.spec);
   return {
     message: [
-      `queue ${name} lets in ${now} of its tasks`,
+      `queue ${name} admits ${now} of the job's tasks`,
       ...fullOf(view, { queue, used, requests }, usedByAll),
     ].join(', '),
     ideas: [
@@ -56,12 +56,12 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
 
 interface Outcome {
   tasks: number;
-  /** By its queue. */
+  /** The resources used by the job's queue. */
   used: ResourceAmounts;
   usedByAll: ResourceAmounts;
 }
 
-/** What it comes to when all that is told to end has ended. */
+/** Simulates the job's admission and the queues' usage after all preempted tasks have terminated. */
 function outcomeOf(view: QueueView, { metadata, spec }: Job): Outcome {
   const decisions = settledQueues(view);
   const own = decisions.find(({ queue }) => queue.metadata.name === spec.queue);
@@ -83,12 +83,12 @@ function endsOfOthers(view: QueueView, job: Job): Idea[] {
     .filter((other) => other.metadata.uid !== job.metadata.uid && (other.status.admission?.tasks ?? 0) > 0)
     .slice(0, maxTries)
     .map((other) => ({
-      text: `if job ${keyOf(other)} ended`,
+      text: `if job ${keyOf(other)} finished`,
       view: { ...view, jobs: view.jobs.filter((one) => one !== other) },
     }));
 }
 
-/** By as much as one more task takes: of the limit, or of the guarantee. */
+/** Suggests raising the queue's limit or guarantee by enough to fit one more task. */
 function largerQueues(view: QueueView, { queue, used, requests }: Place): Idea[] {
   const { name } = queue.metadata;
   const enough = (resource: string): string =>
@@ -117,7 +117,7 @@ function largerQueues(view: QueueView, { queue, used, requests }: Place): Idea[]
   });
 }
 
-/** As small as what the limit leaves. */
+/** Suggests lowering the task's requests to what remains under the queue's limit. */
 function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & { job: Job }): Idea[] {
   const limit = resourceAmounts(queue.spec.limit);
   return Object.entries(requests).flatMap(([resource, amount]) => {
@@ -126,7 +126,7 @@ function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & {
     const smaller = { [resource]: formatAmount(resource, left) };
     return [
       {
-        text: `if each of its tasks asked for ${resource} <= ${smaller[resource]}`,
+        text: `if each of its tasks requested ${resource} <= ${smaller[resource]}`,
         view: {
           ...view,
           jobs: view.jobs.map((one) => (one.metadata.uid === job.metadata.uid ? asking(one, smaller) : one)),
@@ -136,7 +136,10 @@ function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & {
   });
 }
 
-/** The job, with tasks of one container that asks for what all do, but for this. */
+/**
+ * Returns the job with its container's requests overridden by `smaller`. A job with several containers is
+ * returned unchanged.
+ */
 function asking(job: Job, smaller: Record<string, string>): Job {
   const { template } = job.spec;
   const [first, ...others] = template.spec.containers;
@@ -149,7 +152,7 @@ function asking(job: Job, smaller: Record<string, string>): Job {
   };
 }
 
-/** Of whatever one more task would need and there is too little of: how much is left. */
+/** Describes how much is left of each resource that is insufficient for one more task. */
 function fullOf(view: QueueView, { queue, used, requests }: Place, usedByAll: ResourceAmounts): string[] {
   const full = (most: ResourceAmounts, taken: ResourceAmounts, text: (all: string) => string): string[] =>
     Object.entries(requests).flatMap(([resource, amount]) => {
@@ -163,7 +166,7 @@ function fullOf(view: QueueView, { queue, used, requests }: Place, usedByAll: Re
     });
   const shared = sumOf(view.queues.map(({ spec }) => spec.guaranteed));
   return [
-    ...full(resourceAmounts(queue.spec.limit), used, (all) => `its limit of ${all}`),
+    ...full(resourceAmounts(queue.spec.limit), used, (all) => `the queue's limit of ${all}`),
     ...full(shared, usedByAll, (all) => `the ${all} that all queues share`),
   ];
 }

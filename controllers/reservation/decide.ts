@@ -1,11 +1,16 @@
 /**
- * What is to be done about a reservation. Pure.
+ * Decides which units (placeholder tasks that hold capacity) a Reservation creates, resizes and deletes, and
+ * computes its status. Pure functions. The Accepted condition has these reasons:
  *
- *   New ─▶ TooLarge | NoRoom                refused: it has no units, and is judged again as the cell changes
- *    └───▶ Planned ─▶ Kept ─▶ Over          its units take what is free; when its time comes, they displace lower bands
- *            └▶ Waiting ⇄ ┘                 some have no room yet
+ * - TooLarge, NoRoom: rejected. No units are created, and the Reservation is re-evaluated as the cluster
+ *   changes.
+ * - Planned: units take free capacity. At the start time, they preempt lower priority bands.
+ * - Waiting: some units cannot be placed yet.
+ * - Kept: all units are placed.
+ * - Over: the end time has passed.
  *
- * Units that only pools have room for are made shortly before its time, and given up after it: machines cost meanwhile.
+ * Machines cost money, so units that need new node pool machines are created shortly before the start time
+ * and deleted after the end time.
  */
 
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -22,34 +27,36 @@ import { hasSize, isAsWanted, isPatient, unitDraft } from './units.ts';
 
 export interface ReservationView {
   reservation: Reservation;
-  /** Its own. */
+  /** The Reservation's units (placeholder tasks). */
   units: readonly Task[];
-  /** Tasks that use them. */
+  /** The number of tasks that run inside the Reservation's units. */
   tasks: number;
-  /** What room there is for it at a time. */
+  /** Forecasts the capacity available to the Reservation at the given time. */
   forecastAt: (ms: number) => Forecast;
-  /** Of a unit: since when its node has been silent. */
+  /** Returns the time when a unit's node became unreachable, or undefined if it is reachable. */
   silentSince: (unit: Task) => number | undefined;
-  /** Of a unit: whether its node is one that a pool would return if nobody needed it. */
+  /** Returns whether a unit is on a node that its node pool would deprovision when idle. */
   isOnPassingNode: (unit: Task) => boolean;
   nowMs: number;
 }
 
 export interface ReservationDecision {
   delete: readonly Task[];
-  /** They have their room, of another size. */
+  /** Units that are already placed but need a different size. */
   resize: readonly Task[];
   create: readonly Draft<Task>[];
   status: Reservation['status'];
-  /** When time alone will change something. */
+  /** The next time at which the decision can change without any watch event. */
   againMs: number;
 }
 
-/** Before its time, so that whoever is displaced has ended by then. */
+/**
+ * How long before the start time units begin to preempt, so that the preempted tasks have terminated in time.
+ */
 const leadMs = 60_000;
-/** A node that is silent for longer is not counted on. */
+/** A unit is replaced once its node has been unreachable for this long. */
 const lostAfterMs = 60_000;
-/** How often it is looked again for room that there was not. */
+/** How often to re-evaluate a Reservation that lacks capacity. */
 const retryMs = 60_000;
 
 interface Verdict {
@@ -57,7 +64,10 @@ interface Verdict {
   reason: string;
   message: string;
   earliestMs?: number | undefined;
-  /** Only so many units are made before the time at which machines are fetched for the others. */
+  /**
+   * Until `untilMs`, only `meanwhile` units are created. The rest need new machines, which are provisioned at
+   * that time.
+   */
   deferred?: { meanwhile: number; untilMs: number };
 }
 
@@ -65,7 +75,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   const { reservation, units, nowMs } = view;
   const window = windowOf(reservation.spec, nowMs);
   if (!window) {
-    const message = `its time ended at ${reservation.spec.until}; tasks that used its room keep what they have`;
+    const message = `the reservation expired at ${reservation.spec.until}; tasks that used it keep their resources`;
     return outcome(view, { isAccepted: false, reason: 'Over', message }, { delete: units });
   }
   const isEarly = window.fromMs - leadMs > nowMs;
@@ -95,7 +105,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   });
 }
 
-/** Nothing is promised while a queue holds units back. */
+/** Marks the Reservation as Waiting while a queue has not admitted some of its units. */
 function withQueue(verdict: Verdict, units: readonly Task[]): Verdict {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
@@ -104,13 +114,16 @@ function withQueue(verdict: Verdict, units: readonly Task[]): Verdict {
   return { ...verdict, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
 }
 
-/** The same decision, when the API server has refused a unit: by a quota, or for what the reservation says. */
+/**
+ * Returns the decision with a NotAllowed condition, for when the API server rejects a unit because of a quota
+ * or an invalid Reservation spec.
+ */
 export function withRefusal(
   decision: ReservationDecision,
   { reservation, nowMs }: Pick<ReservationView, 'reservation' | 'nowMs'>,
   refusal: string,
 ): ReservationDecision {
-  const message = `a unit cannot be made: ${refusal}`;
+  const message = `cannot create a unit: ${refusal}`;
   const condition = { type: acceptedCondition, status: 'False', reason: 'NotAllowed', message } as const;
   return {
     ...decision,
@@ -142,32 +155,38 @@ function judge(
   const from = isEarly ? timestamp(window.fromMs) : undefined;
   if (placed === count)
     return from === undefined
-      ? { isAccepted: true, reason: 'Kept', message: 'all units have their room' }
-      : { isAccepted: true, reason: 'Planned', message: `its room is set aside; its time begins at ${from}` };
+      ? { isAccepted: true, reason: 'Kept', message: 'capacity is reserved for all units' }
+      : {
+          isAccepted: true,
+          reason: 'Planned',
+          message: `capacity is reserved for all units; the reservation starts at ${from}`,
+        };
   const atMs = Math.max(window.fromMs, nowMs);
   const { count: fitting, standing, most, lack, earliestMs, pools } = forecastAt(atMs);
   if (most < count) {
-    const message = `the cell has room for ${most} of its ${count} units even when it is empty${pools.length > 0 ? ' and its pools have all their machines' : ''}${lack === undefined ? '' : `: ${lack}`}`;
+    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} has capacity for only ${most} of ${count} units${lack === undefined ? '' : `: ${lack}`}`;
     return { isAccepted: false, reason: 'TooLarge', message };
   }
   const when =
-    earliestMs === undefined ? 'no time is known at which all fit' : `all fit from ${timestamp(earliestMs)}`;
+    earliestMs === undefined
+      ? 'there is no known time at which all units fit'
+      : `all units fit from ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
-      const message = `there will be room for ${fitting} of its ${count} units at ${from}; ${when}`;
+      const message = `there will be capacity for only ${fitting} of ${count} units at ${from}; ${when}`;
       return { isAccepted: false, reason: 'NoRoom', message, earliestMs };
     }
     const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));
     const untilMs = window.fromMs - leadMs - arrivalMs;
     if (standing < count && pools.length > 0 && untilMs > nowMs) {
-      const message = `${placed} of ${count} units have their room; machines for the others are fetched at ${timestamp(untilMs)}`;
+      const message = `${placed} of ${count} units are placed; machines for the others will be provisioned at ${timestamp(untilMs)}`;
       return { isAccepted: true, reason: 'Planned', message, deferred: { meanwhile: standing, untilMs } };
     }
-    const message = `${placed} of ${count} units have their room; the others get theirs by ${from}`;
+    const message = `${placed} of ${count} units are placed; the others will be placed by ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
   }
   const why = units.find(({ spec: { nodeName } }) => nodeName === undefined)?.status.pending?.message;
-  const message = `${placed} of ${count} units have their room${why === undefined ? '' : `; the next: ${why}`}`;
+  const message = `${placed} of ${count} units are placed${why === undefined ? '' : `; the next unit is pending: ${why}`}`;
   if (fitting >= count) return { isAccepted: false, reason: 'Waiting', message };
   return { isAccepted: false, reason: 'Waiting', message: `${message}; ${when}`, earliestMs };
 }
@@ -213,7 +232,10 @@ function outcome(
   };
 }
 
-/** Of one that has times: those of the day that is next, or now. */
+/**
+ * Returns the start and end times for the status. For a daily Reservation, these are the current or next
+ * occurrence.
+ */
 function timesOf(
   { spec }: Reservation,
   window: Window | undefined,

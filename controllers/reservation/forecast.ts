@@ -1,6 +1,7 @@
 /**
- * Whether the cell will have room for a reservation at a time, and if not, when: by what nodes have and pools can fetch, who may be
- * displaced, and which tasks have a deadline. An upper bound, as affinity to other tasks is left out. Pure.
+ * Forecasts whether the cluster will have capacity for a Reservation at a given time and, if not, when it
+ * will. Considers existing nodes, machines that node pools can provision, preemptible tasks and task
+ * deadlines. The result is an upper bound, because inter-task affinity is ignored. Pure functions.
  */
 
 import { templateNode, templateResources } from '../../api/kinds/autoscaling/pool-template.ts';
@@ -18,39 +19,45 @@ import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from 
 export interface CellView {
   nodes: readonly Node[];
   pools: readonly NodePool[];
-  /** As passingNodes names them. */
+  /** The names of nodes that their pools would deprovision when idle. */
   passing: ReadonlySet<string>;
-  /** Those that hold something of a node, by its name; units of the reservation itself left out. */
+  /** Returns the tasks that hold resources on the named node, excluding this Reservation's own units. */
   tasksOn: (node: string) => readonly Task[];
-  /** When a task ends at the latest. */
+  /** Returns the latest time at which a task will terminate. */
   endOf: (task: Task) => number;
 }
 
-/** What it is about: so many units of one size, on such nodes, displacing what is below this priority. */
+/**
+ * The request to forecast: the Reservation's unit count, size and placement constraints, and the priority
+ * that determines which tasks it can preempt.
+ */
 export interface Wish {
   spec: Reservation['spec'];
   priority: number;
 }
 
 export interface Forecast {
-  /** Units that there is room for at the time, with the machines that pools can fetch. */
+  /** The number of units that fit at the given time, including on machines that node pools can provision. */
   count: number;
-  /** Of these, those on nodes that are there whether or not anybody needs them. */
+  /** How many of the `count` units fit on permanent nodes, which are not deprovisioned when idle. */
   standing: number;
-  /** Units that an empty cell would have room for. */
+  /** The number of units that would fit in an empty cluster. */
   most: number;
-  /** Why that is so few, where the size of the cell is not all of it. */
+  /** Why so few units fit, if there is a reason other than the cluster's total size. */
   lack: string | undefined;
-  /** The first time from then on at which all fit; undefined: none is known. */
+  /**
+   * The earliest time, at or after the given time, at which all units fit. Undefined if no such time is
+   * known.
+   */
   earliestMs: number | undefined;
-  /** Those whose machines would hold a unit. */
+  /** The node pools whose machines can hold a unit. */
   pools: readonly NodePool[];
 }
 
 interface Room {
   amounts: ResourceAmounts;
   staying: readonly Task[];
-  /** So many machines are like that. */
+  /** The number of identical machines that this entry represents. */
   machines: number;
   isStanding: boolean;
 }
@@ -99,14 +106,19 @@ function suits({ spec }: Wish, pool: NodePool): boolean {
   return deletionTimestamp === undefined && pool.spec.max > 0 && isSuitable(spec, templateNode(pool, name));
 }
 
-/** A machine that is starting, leaving or dead counts as one to come: it is ready soon, or makes way for another. */
+/**
+ * Returns the capacity that a pool can still provision. Starting, draining and unreachable machines count as
+ * provisionable, because they will soon be ready or be replaced.
+ */
 function roomToFetch({ metadata, spec }: NodePool, nodes: readonly Node[]): Room {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));
   const amounts = resourceAmounts(templateResources(spec.template));
   return { amounts, staying: [], machines: Math.max(0, spec.max - there.length), isStanding: false };
 }
 
-/** Names of the nodes that pools have beyond their `min`, the youngest: they go when nobody needs them. */
+/**
+ * Returns the names of each pool's newest nodes beyond its `min`. These nodes are deprovisioned when idle.
+ */
 export function passingNodes(nodes: readonly Node[], pools: readonly NodePool[]): Set<string> {
   const ageOf = ({ metadata }: Node): string => `${metadata.creationTimestamp} ${metadata.name}`;
   const passing = pools.flatMap(({ metadata, spec }) =>
@@ -122,17 +134,19 @@ function lackOf({ spec }: Wish, rooms: readonly Room[], nodes: readonly Node[]):
   const closed = nodes.filter((node) => !isOpen(node) && admits(spec, node)).length;
   if (closed > 0) return `${closed} ${closed === 1 ? 'node is' : 'nodes are'} cordoned or not ready`;
   if (rooms.length === 0)
-    return nodes.length === 0 ? undefined : 'no node suits its nodeSelector, affinity and tolerations';
+    return nodes.length === 0
+      ? undefined
+      : "no node matches the reservation's nodeSelector, affinity and tolerations";
   for (const [name, amount] of Object.entries(resourceAmounts(spec.resources))) {
     const largest = rooms.reduce((most, { amounts }) => Math.max(most, amounts[name] ?? 0), 0);
     if (largest === 0) return `no node has any ${name}`;
     if (largest < amount)
-      return `a unit is on one node, and the largest has ${name} ${formatAmount(name, largest)}`;
+      return `each unit must fit on one node, and the largest node has ${name} ${formatAmount(name, largest)}`;
   }
   return undefined;
 }
 
-/** Cordoned nodes and silent ones are not counted on. */
+/** Returns whether a node is Ready and not cordoned. Other nodes are left out of the forecast. */
 function isOpen({ spec, status }: Node): boolean {
   return !spec.unschedulable && isConditionTrue(status.conditions, 'Ready');
 }
@@ -144,7 +158,7 @@ function isSuitable(wish: Wish['spec'], node: Node): boolean {
   return admits(wish, node) && (node.spec.taints ?? []).every(isBorne);
 }
 
-/** By its name and labels. */
+/** Returns whether a node's name and labels match the Reservation's nodeSelector and node affinity. */
 function admits({ nodeSelector = {}, affinity }: Wish['spec'], { metadata }: Node): boolean {
   const { name, labels = {} } = metadata;
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
@@ -154,12 +168,18 @@ function admits({ nodeSelector = {}, affinity }: Wish['spec'], { metadata }: Nod
   );
 }
 
-/** Lent room is nobody's: who has it goes when it is wanted. */
+/**
+ * Returns whether a task keeps its capacity against the Reservation. Preemptible tasks do not, nor do tasks
+ * on reclaimed resources, which are evicted on demand.
+ */
 function staysFor({ spec, status }: Task, limit: number): boolean {
   return !isTerminal(status.phase) && (spec.priority ?? 0) >= limit && !spec.lent && spec.unit === undefined;
 }
 
-/** When the task ends at the latest, by its own deadline or its job's; infinite when nobody knows. */
+/**
+ * Returns the latest time at which the task will terminate, from its own deadline or its job's. Returns
+ * Infinity if there is no deadline.
+ */
 export function endOf({ spec, status }: Task, job: Job | undefined): number {
   const { activeDeadlineSeconds } = spec;
   const startedMs = Date.parse(status.startTime ?? '');
@@ -177,7 +197,10 @@ function fits(size: ResourceAmounts, room: ResourceAmounts, taken: ResourceAmoun
   return Math.max(0, Math.min(...counts));
 }
 
-/** Room only grows with time, as tasks end: half of the times at a step. */
+/**
+ * Returns the first time at which `holds` is true. Binary search works because capacity only grows as tasks
+ * terminate.
+ */
 function firstOf(times: readonly number[], holds: (ms: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];
   while (low < high) {

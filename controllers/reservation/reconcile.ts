@@ -1,4 +1,7 @@
-/** The reservation controller: makes and removes the units of reservations, and says what has become of them. */
+/**
+ * The Reservation controller. It creates and deletes each Reservation's units (placeholder tasks that hold
+ * capacity) and reports their state in the status.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -25,7 +28,10 @@ import { silentSince, unitOfSize } from './units.ts';
 
 const byNode = 'node of reservations';
 const byUnit = 'unit';
-/** The machine's clock may be set meanwhile. */
+/**
+ * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long
+ * wait.
+ */
 const longestWaitMs = 600_000;
 
 const usesUnit = ({ spec, status }: Task): boolean => spec.unit !== undefined && !isTerminal(status.phase);
@@ -64,7 +70,10 @@ function usedReservation({ metadata }: Task): string[] {
   return name === undefined ? [] : [`${metadata.namespace}/${name}`];
 }
 
-/** Nodes and pools that come or go matter to those that have not all their room, or had it there. */
+/**
+ * Enqueues every Reservation. A node or pool change can provide missing capacity or remove capacity that a
+ * Reservation holds.
+ */
 function allReservations(_changed: Node | NodePool, caches: Caches): string[] {
   return caches.cache(Reservation).list().map(keyOf);
 }
@@ -104,7 +113,7 @@ async function reconcileReservation(reservation: Reservation, context: Context):
   return Number.isFinite(againMs) ? { requeueAfterMs: Math.min(againMs - nowMs, longestWaitMs) } : undefined;
 }
 
-/** Gives why one of them is not allowed. */
+/** Creates the units. Returns the API server's error message if it rejects one as invalid or forbidden. */
 async function createUnits(
   drafts: readonly Draft<Task>[],
   reservation: Reservation,
@@ -127,7 +136,10 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
   return passingNodes(cache(Node).list(), cache(NodePool).list());
 }
 
-/** Where its node has no room for it, or its queue has to admit the larger size, it is replaced: the unit goes, unless tasks are in it. */
+/**
+ * Resizes a unit in place. If its node lacks capacity or its queue must admit the larger size, deletes the
+ * unit so that it is recreated, unless tasks are running in it.
+ */
 async function resizeUnit(
   unit: Task,
   { metadata, spec }: Reservation,

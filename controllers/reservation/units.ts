@@ -1,4 +1,7 @@
-/** The tasks that keep a reservation's room: what each is made of, and which of them are as they should be. Pure. */
+/**
+ * Builds a Reservation's units, the placeholder tasks that hold its capacity, and checks whether existing
+ * units match the spec. Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { patientAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
@@ -8,7 +11,10 @@ import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 
-/** `isPatient`: it takes what is free, and displaces nobody yet. */
+/**
+ * Builds the placeholder task for one unit. If `isPatient` is true, the unit takes only free capacity and
+ * does not preempt other tasks yet.
+ */
 export function unitDraft(reservation: Reservation, index: number, isPatient: boolean): Draft<Task> {
   const { metadata, spec } = reservation;
   return {
@@ -45,7 +51,10 @@ function placementOf(spec: Placement): Placement {
   };
 }
 
-/** It is where and what the reservation asks for now, but perhaps for its size. */
+/**
+ * Returns whether a unit is active and matches the Reservation's count and placement constraints. Its size is
+ * not checked.
+ */
 export function isAsWanted({ metadata, spec, status }: Task, wanted: Reservation['spec']): boolean {
   return (
     metadata.deletionTimestamp === undefined &&
@@ -59,7 +68,10 @@ export function hasSize({ spec }: Task, { resources }: Reservation['spec']): boo
   return isDeepStrictEqual(spec.containers[0]?.resources.requests, resources);
 }
 
-/** For `tasks/resize`: the unit keeps its room, and the tasks in it. */
+/**
+ * Returns a patch for the `tasks/resize` subresource, which resizes a unit without disturbing its placement
+ * or the tasks inside it.
+ */
 export function unitOfSize({ metadata, spec }: Task, { resources }: Reservation['spec']) {
   const containers = spec.containers.map((container) => ({
     ...container,
@@ -72,7 +84,10 @@ export function isPatient({ metadata, spec }: Task): boolean {
   return spec.nodeName === undefined && metadata.annotations?.[patientAnnotation] !== undefined;
 }
 
-/** Since when its node has been silent, in milliseconds; undefined when it is not. */
+/**
+ * Returns the time (epoch milliseconds) when a unit's node became unreachable, or undefined if it is
+ * reachable.
+ */
 export function silentSince({ spec }: Task, node: Node | undefined): number | undefined {
   if (spec.nodeName === undefined || !node || !hasUnreachableTaint(node)) return undefined;
   const ready = conditionOf(node.status.conditions, 'Ready');

@@ -1,4 +1,7 @@
-/** Which Job a StatefulSet wants now. Pure: from the set, its versions and the Job as it is to the Job as it should be. */
+/**
+ * Computes the desired Gantry Job for a StatefulSet from the StatefulSet, its revisions and the existing Job.
+ * Pure functions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { runPolicyAnnotation, usualRunPolicy } from '../../api/kinds/names.ts';
 import type { ControllerRevision, Job, StatefulSet } from '../../api/kinds/resources.ts';
@@ -10,13 +13,15 @@ import { templateOf } from '../workloads/revisions.ts';
 type JobSpec = NonNullable<Draft<Job>['spec']>;
 
 export interface Versions {
-  /** That of the template. */
+  /** The revision that matches the StatefulSet's current pod template. */
   update: ControllerRevision;
-  /** The one before, until all pods are of `update`. */
+  /** The previous revision. It remains current until all pods run the `update` revision. */
   current: ControllerRevision;
 }
 
-/** The spec to write; undefined when the job is as it should be. */
+/**
+ * Returns the desired spec of the StatefulSet's Gantry Job, or undefined if the job is already up to date.
+ */
 export function wantedJobSpec(
   set: StatefulSet,
   { update, current }: Versions,
@@ -25,7 +30,8 @@ export function wantedJobSpec(
   const { replicas, updateStrategy, minReadySeconds = 0, ordinals } = set.spec;
   const { partition = 0, maxUnavailable = 1 } = updateStrategy.rollingUpdate ?? {};
   const first = ordinals?.start ?? 0;
-  // What pods have been made of stays as it is, though nodes give networks now that did not before.
+  // Reuse an existing task template for the same revision, so that pods are not replaced just because the
+  // nodes now support pod networking.
   const known = [job?.spec.template, job?.spec.update.keep?.template];
   const templateFor = (revision: ControllerRevision): JobSpec['template'] =>
     known.find((template) => template?.metadata.labels?.[revisionLabel] === revision.metadata.name) ??
@@ -58,7 +64,7 @@ function podTemplateOf({ spec }: StatefulSet, revision: ControllerRevision): Pod
   };
 }
 
-/** What makes its tasks known by name: their claims, and the order they come and go in. */
+/** Returns the job's `identity`: its stable task names, volume claim templates and start order. */
 export function identityOf({ metadata: { name }, spec }: StatefulSet): JobSpec['identity'] {
   const { volumeClaimTemplates = [], podManagementPolicy, persistentVolumeClaimRetentionPolicy } = spec;
   const firstIndex = spec.ordinals?.start ?? 0;

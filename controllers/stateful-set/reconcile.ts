@@ -1,6 +1,7 @@
 /**
- * The StatefulSet controller: keeps a Job in step with each StatefulSet, a ControllerRevision for each of its versions, and
- * brings back into its status what became of the pods. The job controller alone makes tasks and claims.
+ * The StatefulSet controller. It keeps a Gantry Job in sync with each StatefulSet, maintains a
+ * ControllerRevision for each pod template, and reports the pods' state in the status. Only the job
+ * controller creates tasks and PersistentVolumeClaims.
  */
 import { ControllerRevision, StatefulSet } from '../../api/kinds/resources.ts';
 import { revisionLabel } from '../workloads/job-of.ts';

@@ -1,4 +1,4 @@
-/** What a StatefulSet says of its pods, in Kubernetes' words. Pure. */
+/** Computes the status of a StatefulSet from its pods, in the format that Kubernetes uses. Pure functions. */
 import type { StatefulSet } from '../../api/kinds/resources.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
@@ -11,14 +11,15 @@ export function statefulSetStatus(
   facts: readonly TaskFacts[],
 ): StatefulSet['status'] {
   const counts = countPods(facts);
-  // Also those that end, or that nobody hears of: their names are taken.
+  // Terminating pods and pods on unreachable nodes count too, because their names are still in use.
   const replicas = facts.filter(({ over }) => !over).length;
   const of = (revision: string): number =>
     facts.filter(({ live, task }) => live && task.metadata.labels?.[revisionLabel] === revision).length;
   const updateRevision = update.metadata.name;
   const updatedReplicas = of(updateRevision);
   const isRolling = spec.updateStrategy.type === 'RollingUpdate';
-  // Not between the end of the last old pod and the start of the one that takes its place.
+  // Require all counts to match, so that the rollout does not look complete between the deletion of the last
+  // old pod and the start of its replacement.
   const numbers = [replicas, updatedReplicas, counts.readyReplicas];
   const isComplete = isRolling && numbers.every((number) => number === spec.replicas);
   const currentRevision = isComplete ? updateRevision : current.metadata.name;

@@ -1,4 +1,7 @@
-/** Which tasks have to leave a node because of its NoExecute taints, and when the next one has to. Pure. */
+/**
+ * Decides which tasks must be evicted from a node because of its NoExecute taints, and when the next eviction
+ * is due. Pure functions.
+ */
 import { tolerates } from '../../api/kinds/nodes/node-match.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -7,7 +10,10 @@ type Taint = NonNullable<Node['spec']['taints']>[number];
 
 export interface Departures {
   now: { task: Task; taint: Taint }[];
-  /** In how many milliseconds the next one is due; undefined: none is, as long as the taints stay. */
+  /**
+   * The milliseconds until the next eviction is due, or undefined if the current taints cause no further
+   * evictions.
+   */
   nextMs: number | undefined;
 }
 
@@ -28,7 +34,10 @@ export function decideDepartures(node: Node, tasks: readonly Task[], nowMs: numb
   return departures;
 }
 
-/** Until when the task bears with the taint; a task that came later counts from its own start. */
+/**
+ * Returns the time until which the task tolerates the taint. tolerationSeconds counts from when the taint was
+ * added or the task started, whichever is later.
+ */
 function endOf({ metadata, spec, status }: Task, taint: Taint): number {
   const matching = (spec.tolerations ?? []).filter((toleration) => tolerates([toleration], taint));
   if (matching.length === 0) return Number.NEGATIVE_INFINITY;

@@ -1,6 +1,7 @@
 /**
- * The taint eviction controller: tasks leave nodes that get a taint NoExecute, at once or when the time is over for which
- * they tolerate it. When that began is kept in the taint itself, so that it holds whoever leads.
+ * The taint eviction controller. It evicts tasks from nodes that have a NoExecute taint, either immediately
+ * or when their tolerationSeconds expire. The start time is stored in the taint's timeAdded, so it survives a
+ * leader change.
  */
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';
@@ -43,7 +44,7 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
   if (taints.some((taint) => evicts(taint) && taint.timeAdded === undefined)) {
     const timeAdded = timestamp(clock.now());
     const dated = taints.map((taint) => (evicts(taint) ? { timeAdded, ...taint } : taint));
-    // Its event brings the node back here.
+    // The watch event for this update triggers another reconcile.
     await ignoringChanges(() => client.update(Node, { ...node, spec: { ...node.spec, taints: dated } }));
     return undefined;
   }
@@ -51,12 +52,15 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
   const { now, nextMs } = decideDepartures(node, cache(Task).by(nodeIndex, name), clock.now());
   for (const { task, taint } of now)
     await ignoringChanges(() => evict(task, `node ${name} has taint ${taint.key}:NoExecute`, context));
-  // One that changed at this moment is there still.
+  // Check again shortly, because an eviction is skipped if the task changed concurrently.
   if (now.length > 0) return { requeueAfterMs: againMs };
   return nextMs === undefined ? undefined : { requeueAfterMs: nextMs };
 }
 
-/** Says first why, for those who count what became of it. A disruption budget does not keep it. */
+/**
+ * Adds a DisruptionTarget condition, so that other controllers know why the task terminated, and then deletes
+ * the task. Disruption budgets do not apply.
+ */
 async function evict(task: Task, message: string, { client, clock, events }: Context): Promise<void> {
   const reason = 'DeletionByTaintManager';
   const condition = { type: disruptionCondition, status: 'True', reason, message } as const;

@@ -1,4 +1,7 @@
-/** What a workload of Kubernetes allows for the size of its pods: `spec.resources` of its job, in an annotation. */
+/**
+ * Reads vertical autoscaling options from an annotation on a Kubernetes workload. The annotation has the same
+ * format as a Gantry Job's `spec.resources`.
+ */
 import type { JobResources } from '../../api/kinds/autoscaling/job-sizing.ts';
 import { sizingCauses } from '../../api/kinds/autoscaling/sizing-rules.ts';
 import { resourcesAnnotation } from '../../api/kinds/names.ts';
@@ -19,7 +22,10 @@ export const workloads: readonly Resource<KubeObject>[] = [Deployment, ReplicaSe
 
 const modes: readonly unknown[] = ['Off', 'Recommend', 'Auto'];
 
-/** Undefined where the job has no workload, or that says nothing; what makes no sense is said on the workload. */
+/**
+ * Returns the sizing options from the annotation on the job's owning workload, or undefined if there are
+ * none. An invalid annotation is reported as a Warning event on the workload.
+ */
 export function annotatedSizing(
   job: Job,
   { cache, events }: Pick<ReconcileContext, 'cache' | 'events'>,
@@ -41,14 +47,16 @@ export function annotatedSizing(
   }
 }
 
-/** Throws where it is no JSON, or not what a job could say. */
+/** Parses the annotation. Throws if it is not valid JSON or not a valid `spec.resources`. */
 function parsed(text: string, { spec: { template } }: Job): JobResources {
   const { mode = 'Recommend', min, max, ...others } = JSON.parse(text) as Partial<JobResources>;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw new TypeError(`there is no ${JSON.stringify(unknown)}: want mode, min and max`);
+    throw new TypeError(
+      `unknown field ${JSON.stringify(unknown)}; the supported fields are mode, min and max`,
+    );
   if (!modes.includes(mode))
-    throw new TypeError(`mode: want ${modes.join(', ')}, not ${JSON.stringify(mode)}`);
+    throw new TypeError(`mode: must be one of ${modes.join(', ')}, not ${JSON.stringify(mode)}`);
   for (const [which, amounts] of Object.entries({ min, max }))
     for (const [name, amount] of Object.entries(amounts ?? {}))
       if (!isQuantity(amount))

@@ -1,4 +1,6 @@
-/** What a job says of the size of its tasks. Pure. */
+/**
+ * Computes a job's vertical autoscaling conditions, RecommendationProvided and RightSized. Pure functions.
+ */
 
 import { isSizedByUse, sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
@@ -12,11 +14,15 @@ const scaledReason = 'ScaledByUse';
 
 export interface Progress {
   plan: SizingPlan;
-  /** Why the API server did not let a task be resized. */
+  /** The error message, if the API server rejected a task resize. */
   refusal: string | undefined;
 }
 
-/** Only of jobs that ask for it. A job whose words alone would change keeps the old ones, unless they name what it scales by. */
+/**
+ * Returns the job's conditions with the sizing conditions updated, or removed if vertical autoscaling is off.
+ * A change to only the message is skipped, except for ScaledByUse, whose message names the resources
+ * involved.
+ */
 export function withSizing(
   job: Job,
   { plan, refusal }: Progress,
@@ -45,15 +51,20 @@ export function withSizing(
 function recommendedCondition({ status: { recommendation } }: Job): NewCondition {
   const type = recommended;
   if (!recommendation)
-    return { type, status: 'False', reason: 'NotMeasured', message: 'No use of its tasks was measured yet.' };
+    return { type, status: 'False', reason: 'NotMeasured', message: 'No task usage has been measured yet.' };
   return recommendation.enoughSince === undefined
     ? {
         type,
         status: 'True',
         reason: 'LittleEvidence',
-        message: 'Its tasks were watched for less than a day.',
+        message: 'Task usage has been observed for less than a day.',
       }
-    : { type, status: 'True', reason: 'EnoughEvidence', message: 'Its tasks were watched for long enough.' };
+    : {
+        type,
+        status: 'True',
+        reason: 'EnoughEvidence',
+        message: 'Task usage has been observed for long enough.',
+      };
 }
 
 function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | undefined): NewCondition {
@@ -65,18 +76,21 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
   );
   if (waiting.length > 0) {
     const why = whyNoStandIn(job);
-    const next = why === undefined ? 'If that lasts, they move.' : `They cannot move: ${why}.`;
-    const message = `The nodes of some tasks have no room for what they need. ${next}`;
+    const next =
+      why === undefined
+        ? 'If this persists, the tasks will be moved to other nodes.'
+        : `The tasks cannot be moved: ${why}.`;
+    const message = `Some tasks cannot be resized because their nodes lack capacity. ${next}`;
     return { type, status: 'False', reason: 'WaitingForRoom', message };
   }
   if (capped.length > 0) {
     const names = capped.map(({ name }) => name).join(', ');
-    const message = `The bounds of spec.resources or the largest node keep ${names} from the size it needs.`;
+    const message = `The recommendation for ${names} is capped by the bounds in spec.resources or by the size of the largest node.`;
     return { type, status: 'False', reason: 'OutOfBounds', message };
   }
   if (scaledBy.length > 0) {
-    const message = `Tasks keep the template's ${scaledBy.join(' and ')}, as their number follows the use; of the rest they request what their work needs.`;
+    const message = `Tasks keep the template's ${scaledBy.join(' and ')} request because horizontal autoscaling is based on it; other requests follow measured usage.`;
     return { type, status: 'True', reason: scaledReason, message };
   }
-  return { type, status: 'True', reason: 'FollowsUse', message: 'Tasks request what their work needs.' };
+  return { type, status: 'True', reason: 'FollowsUse', message: 'Task requests follow measured usage.' };
 }

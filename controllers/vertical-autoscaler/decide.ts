@@ -1,11 +1,14 @@
 /**
- * Which running tasks of a job in mode Auto get other resources now, and how. Pure.
+ * Decides which running tasks of a job in vertical autoscaling mode Auto get new resources, and how. Pure
+ * functions.
  *
- *   in place                        ──▶ resize
- *   its containers would restart    ──▶ move, if it has too little
- *   has waited long for room        ──▶ move: it ends when a stand-in of the right size is ready elsewhere
+ * - A task is resized in place where possible.
+ * - If resizing would restart its containers, the task is moved instead, and only if it needs more resources.
+ * - If a resize has waited too long for node capacity, the task is moved.
  *
- * Invariant: no task gets less than it uses itself.
+ * A moved task is deleted after a correctly sized replacement is ready on another node.
+ *
+ * Invariant: a task's requests are never lowered below its own usage.
  */
 
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
@@ -28,19 +31,22 @@ export interface Resize {
 
 export interface SizingPlan {
   resizes: Resize[];
-  /** One at a time. */
+  /** The task to move to another node. Only one task is moved at a time. */
   move?: Task;
-  /** Tasks whose nodes have no room for what they need. */
+  /** Tasks whose resize is pending because their nodes lack capacity. */
   waiting: Task[];
 }
 
-/** A node may get room soon: until then a task stays where it is. */
+/** How long a pending resize waits for capacity on its node before the task is moved. */
 const patienceMs = 5 * 60_000;
 const ownMargin = 1.15;
-/** Less is not worth a change. */
+/** A request is lowered only if the new value is at most this fraction of the current one. */
 const worthwhile = 0.9;
 
-/** Tasks that need no change by this recommendation: most of them, at most looks. */
+/**
+ * Caches the tasks that need no change under a given recommendation, which is true of most tasks in most
+ * reconciles.
+ */
 const fitting = new WeakMap<Task, Recommendation>();
 
 export function decideSizes(job: Job, tasks: readonly Task[], nowMs: number): SizingPlan {
@@ -67,7 +73,10 @@ export function decideSizes(job: Job, tasks: readonly Task[], nowMs: number): Si
   return { ...plan, ...(move ? { move } : {}) };
 }
 
-/** One that works more than the others keeps what it needs for that. */
+/**
+ * Returns the new requests for one container. A task that uses more than the job-wide recommendation keeps
+ * enough for its own usage.
+ */
 function ownSizes(job: Job, task: Task, container: Container): ResourceAmounts {
   const sizes = sizesOf(job, container);
   if (Object.keys(sizes).length === 0) return sizes;
@@ -120,7 +129,10 @@ function pairs(before: Task['spec'], next: Task['spec']): [Container, Container]
   return all(before).map((container, at) => [container, others[at]!]);
 }
 
-/** Only where a stand-in comes first: so a service loses nothing when there is no room elsewhere. */
+/**
+ * Returns whether a task can be moved: the job must be fully ready and able to start a replacement first, so
+ * that it loses nothing if no other node has capacity.
+ */
 function mayMove(job: Job): boolean {
   const { replicas = 0, readyReplicas = 0, updatedReplicas = 0, leavingReplicas = 0 } = job.status;
   const isWhole = readyReplicas === replicas && updatedReplicas === replicas && leavingReplicas === 0;

@@ -174,7 +174,9 @@ describe('a machine', () => {
     world.pass(30);
     expect(world.calls.filter((call) => call.startsWith('release'))).toEqual([]);
     expect(world.machines('Joined')).toHaveLength(1);
-    expect(world.pool.status.failure).toMatch(/answered with host-a, which is machine big-\w+-1$/);
+    expect(world.pool.status.failure).toMatch(
+      /returned node host-a, which already belongs to machine big-\w+-1$/,
+    );
   });
 
   // Found on a cluster whose provider named a busy node: it went with the pool.
@@ -186,7 +188,7 @@ describe('a machine', () => {
     world.settle();
     expect(world.pool.status).toMatchObject({
       nodes: 0,
-      failure: expect.stringContaining('was there before'),
+      failure: expect.stringContaining('existed before the request'),
     });
     expect(world.calls).toHaveLength(1);
   });
@@ -251,7 +253,9 @@ test('a machine that is not heard of says what will become of it, until it is he
   const node = world.nodes.get(id)!;
   world.nodes.set(id, { ...node, status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } });
   world.settle();
-  expect(world.pool.status.machines?.[0]?.message).toMatch(/^is not heard of: it is returned after 15m/);
+  expect(world.pool.status.machines?.[0]?.message).toMatch(
+    /^is unreachable; it will be deprovisioned after 15m/,
+  );
   world.nodes.set(id, node);
   world.settle();
   expect(world.pool.status.machines?.[0]?.message).toBeUndefined();

@@ -163,7 +163,7 @@ test('a webhook is asked on this machine, with the token of a secret that is for
   try {
     plane.startControllers();
     await createPool({ webhook: { url: `http://${host}/pools`, secret: 'others' } }, { min: 1 });
-    await says('Provisioned', /^ProviderFails: .* secret kube-system\/others is not for this host/);
+    await says('Provisioned', /^ProviderFails: .* secret kube-system\/others is for a different host/);
     expect(asked).toEqual([]);
     const webhook = { url: `http://${host}/pools`, secret: 'mine' };
     const body = { spec: { provision: { webhook }, release: { webhook } } };

@@ -65,7 +65,7 @@ test('a limit that is reached: whose end, which limit, and which requests would 
     'queue small lets in 0 of its tasks, 500m of its limit of cpu 2 is left',
     'if job d/a ended: 1',
     'if the limit of queue small were cpu 2500m: 1',
-    'if each of its tasks asked for cpu <= 500m: 1',
+    'if each of its tasks requested cpu <= 500m: 1',
   ]);
 });
 
@@ -92,6 +92,6 @@ test('a queue that is not there, or not for long', () => {
   expect(lines(view, 'a')).toEqual(['there is no queue "typo"']);
   const doomed = queue('typo', {});
   doomed.metadata.deletionTimestamp = '2030-01-01T00:00:00Z';
-  const message = 'queue typo is being deleted and lets nobody in';
+  const message = 'queue typo is being deleted and admits no tasks';
   expect(lines({ ...view, queues: [doomed] }, 'a')).toEqual([message]);
 });

@@ -174,7 +174,7 @@ describe('a reservation for later', () => {
     const from = inMs(600_000);
     await reserve({ count: 1, from });
     expect(messageOf(await untilReason('NoRoom'))).toBe(
-      `there will be room for 0 of its 1 units at ${from}; no time is known at which all fit`,
+      `there will be capacity for only 0 of 1 units at ${from}; there is no known time at which all units fit`,
     );
   });
 });
@@ -198,8 +198,11 @@ test("the earliest time heeds the deadline of a task's job", async () => {
 
 test.each([
   [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any memroy'],
-  [{ resources: { cpu: '5' } }, 'a unit is on one node, and the largest has cpu 4'],
-  [{ nodeSelector: { disk: 'ssd' } }, 'no node suits its nodeSelector, affinity and tolerations'],
+  [{ resources: { cpu: '5' } }, 'each unit must fit on one node, and the largest node has cpu 4'],
+  [
+    { nodeSelector: { disk: 'ssd' } },
+    "no node matches the reservation's nodeSelector, affinity and tolerations",
+  ],
 ])('a reservation that no node could hold says why: %j', async (spec, lack) => {
   await reserve(spec);
   expect(messageOf(await untilReason('TooLarge'))).toBe(
@@ -265,7 +268,7 @@ describe('a reservation in a cell with a pool', () => {
     const planned = await untilReason('Planned');
     const fetchMs = Date.parse(planned.status.from ?? '') - 360_000;
     expect(messageOf(planned)).toBe(
-      `2 of 3 units have their room; machines for the others are fetched at ${timestamp(fetchMs)}`,
+      `2 of 3 units are placed; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
     );
     await clock.advance(fetchMs - clock.now() - 5000);
     expect(await units()).toHaveLength(2);
