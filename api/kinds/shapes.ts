@@ -19,12 +19,15 @@ export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
   return Type.Optional({ ...schema, default: value }) as unknown as S;
 }
 
-/** May be left out, and is there in every stored object: its default depends on other fields, so the strategy of its kind gives it. */
+/**
+ * Marks a field as optional on input but always present in stored objects, because the kind's strategy
+ * computes its default from other fields.
+ */
 export function alwaysGiven<S extends TSchema>(schema: S): S {
   return Type.Optional(schema) as unknown as S;
 }
 
-/** Of a share that is more than nothing: `60%`. */
+/** Matches a positive percentage, such as `60%`. */
 export const sharePattern = '^[1-9][0-9]{0,3}%$';
 
 export function optional<S extends TSchema>(schema: S): TOptional<S> {
@@ -36,7 +39,10 @@ export const text = (
   options: { minLength?: number; maxLength?: number; pattern?: string; enum?: string[] } = {},
 ) => Type.String({ description, ...options });
 
-/** Labels and annotations of a template, for each `what` made from it. */
+/**
+ * Returns the schema of a template's labels and annotations. `what` names the objects created from the
+ * template.
+ */
 export const templateMetadata = (what: string) =>
   withDefault(
     closedObject({
@@ -52,18 +58,19 @@ export const count = (description: string, options: { minimum?: number; maximum?
 export const flag = (description: string) => Type.Boolean({ description });
 
 /**
- * On a schema: whether an absent field says the same as an `empty` one (false, '', an empty list or map), or something
- * `other`. Default: empty, for numbers other. Many typed clients cannot write the difference.
+ * A schema key that tells whether an unset field is equivalent to an `empty` one (false, '', an empty list or
+ * map) or means something `other`. Defaults to empty, or to other for numbers. Many typed clients cannot
+ * express the difference.
  */
-export const absentMeans = Symbol('what an absent field says');
+export const absentMeans = Symbol('meaning of an unset field');
 
-/** Of a field whose absence says something else than its being empty. */
+/** Marks a field for which unset and empty mean different things. */
 export const unlessAbsent = <S extends TSchema>(schema: S): S => ({ ...schema, [absentMeans]: 'other' });
 
-/** A flag whose default is not false. */
+/** Returns the schema of a boolean for which unset does not mean false. */
 export const choice = (description: string) => unlessAbsent(flag(description));
 
-/** One of the given words. */
+/** Returns the schema of a string enum. */
 export const oneOf = <const W extends readonly string[]>(words: W, description: string) =>
   Type.Unsafe<W[number]>(Type.String({ enum: [...words], description }));
 
@@ -105,19 +112,28 @@ export const stringMap = (description: string) =>
     description,
   });
 
-/** For server-side apply it is one value: parts that two managers chose make no sense together. */
+/**
+ * Makes server-side apply treat the object as a single value, for cases where mixing fields from two managers
+ * makes no sense.
+ */
 export const atomic = <S extends object>(schema: S): S => ({ ...schema, 'x-kubernetes-map-type': 'atomic' });
 
-/** How strategic merge patches are made (kubectl) and read (api/server/schema/merge-keys.ts). */
+/**
+ * Returns the schema extensions that tell kubectl and the API server (api/server/schema/merge-keys.ts) how to
+ * merge a list in a strategic merge patch.
+ */
 const mergedBy = (key: string | false | undefined) =>
   !key ? {} : { 'x-kubernetes-patch-strategy': 'merge', 'x-kubernetes-patch-merge-key': key };
 
 interface ListOptions {
   minItems?: number;
   maxItems?: number;
-  /** Members that tell items apart: each item can have owners of its own. */
+  /** The fields that identify an item, so that server-side apply can track ownership per item. */
   mapKeys?: string[];
-  /** The member that tells items of a strategic merge patch apart; false: such a patch replaces the list. */
+  /**
+   * The field that identifies an item in a strategic merge patch. If false, such a patch replaces the whole
+   * list.
+   */
   mergeKey?: string | false;
 }
 
@@ -131,7 +147,10 @@ export const list = <S extends TSchema>(item: S, description: string, options: L
 
 export const protocolField = withDefault(oneOf(['TCP', 'UDP', 'SCTP'], 'Transport protocol.'), 'TCP');
 
-/** Not read here: kept as it is written, for clients of Kubernetes. */
+/**
+ * Returns the schema of an object that Gantry does not interpret, and stores unchanged for Kubernetes
+ * clients.
+ */
 export const kept = (description: string) =>
   Type.Unsafe<Record<string, unknown>>({ type: 'object', additionalProperties: true, description });
 
@@ -146,7 +165,7 @@ const ownerReferenceShape = closedObject({
   blockOwnerDeletion: optional(Type.Boolean()),
 });
 
-/** Which object is meant, in events and wherever one stands for another. */
+/** The schema of a reference to another object, used in events and elsewhere. */
 export const objectReferenceShape = closedObject({
   apiVersion: optional(Type.String()),
   kind: optional(Type.String()),
@@ -161,35 +180,51 @@ export const objectReferenceShape = closedObject({
 export const objectMetaShape = Type.Unsafe<ObjectMeta>(
   closedObject(
     {
-      name: optional(text('Unique within a namespace (or the cluster). Cannot be changed.')),
-      generateName: optional(text('Prefix of a name the server makes up when name is absent.')),
-      namespace: optional(text('The space the name is unique in; "default" when absent.')),
-      uid: optional(text('Unique in time and space. Set by the server.')),
-      resourceVersion: optional(
-        text('Opaque version of this object. On updates: the version that is to be replaced.'),
+      name: optional(
+        text('The name of the object, unique within its namespace (or the cluster). Immutable.'),
       ),
-      generation: optional(Type.Integer({ description: 'Counts changes of the spec. Set by the server.' })),
+      generateName: optional(
+        text('A prefix from which the server generates a unique name if name is unset.'),
+      ),
+      namespace: optional(text('The namespace of the object. Defaults to "default".')),
+      uid: optional(text('The unique identifier of the object, which is never reused. Set by the server.')),
+      resourceVersion: optional(
+        text(
+          'An opaque version of the object. An update that specifies it fails if the object has changed since.',
+        ),
+      ),
+      generation: optional(
+        Type.Integer({
+          description: 'A counter that increases with every change of the spec. Set by the server.',
+        }),
+      ),
       creationTimestamp: optional(
         Type.Unsafe<string>({
           anyOf: [{ type: 'string' }, { type: 'null' }],
-          description: 'Set by the server.',
+          description: 'When the object was created. Set by the server.',
         }),
       ),
       deletionTimestamp: optional(
         Type.Unsafe<string>({
           anyOf: [{ type: 'string' }, { type: 'null' }],
-          description: 'When deletion was asked for. Set by the server.',
+          description: 'When deletion of the object was requested. Set by the server.',
         }),
       ),
       deletionGracePeriodSeconds: optional(
-        Type.Integer({ description: 'Seconds given to stop. Set by the server.' }),
+        Type.Integer({
+          description: 'The number of seconds allowed for graceful termination. Set by the server.',
+        }),
       ),
       labels: optional(stringMap('Key and value pairs to organise and select objects by.')),
       annotations: optional(stringMap('Key and value pairs for tools and people; not selectable.')),
       ownerReferences: optional(
-        list(ownerReferenceShape, 'Objects this one depends on; when all are gone, it is collected.', {
-          mapKeys: ['uid'],
-        }),
+        list(
+          ownerReferenceShape,
+          'The owners of this object. It is garbage collected once all of them are deleted.',
+          {
+            mapKeys: ['uid'],
+          },
+        ),
       ),
       finalizers: optional(
         Type.Unsafe<string[]>({
@@ -198,7 +233,8 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
           maxItems: 100,
           'x-kubernetes-list-type': 'set',
           'x-kubernetes-patch-strategy': 'merge',
-          description: 'Who must still agree before the object goes.',
+          description:
+            'Cleanup steps that must finish before the object is removed. Each controller removes its own entry.',
         }),
       ),
       managedFields: optional(
@@ -208,7 +244,7 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
           description: 'Which manager set which field. Set by the server.',
         }),
       ),
-      selfLink: optional(text('Not used.')),
+      selfLink: optional(text('Deprecated; not used.')),
     },
     { description: "Standard object's metadata." },
   ),
@@ -217,33 +253,40 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
 export const conditionsShape = Type.Unsafe<Condition[]>(
   list(
     closedObject({
-      type: withDefault(text('CamelCase name of what is true or not.'), ''),
-      status: withDefault(oneOf(['True', 'False', 'Unknown', ''], 'Whether it holds.'), ''),
+      type: withDefault(text('The type of the condition, in CamelCase.'), ''),
+      status: withDefault(
+        oneOf(['True', 'False', 'Unknown', ''], 'The status of the condition: True, False or Unknown.'),
+        '',
+      ),
       lastTransitionTime: optional(time('When status last changed.')),
-      lastHeartbeatTime: optional(time('When it was last looked at.')),
-      lastProbeTime: optional(time('The same, of pods and claims.')),
-      reason: optional(text('One CamelCase word for machines.')),
-      message: optional(text('For people.')),
-      observedGeneration: optional(Type.Integer({ description: 'The generation this was derived from.' })),
+      lastHeartbeatTime: optional(time('When the condition was last checked.')),
+      lastProbeTime: optional(
+        time('When the condition was last checked. Used by pods and PersistentVolumeClaims.'),
+      ),
+      reason: optional(text('A machine-readable reason for the status, as one CamelCase word.')),
+      message: optional(text('A human-readable explanation of the status.')),
+      observedGeneration: optional(
+        Type.Integer({ description: 'The metadata.generation that the condition is based on.' }),
+      ),
     }),
-    'What is true of the object now.',
+    "The latest observations of the object's state.",
     { mapKeys: ['type'] },
   ),
 );
 
-/** apiVersion, kind and metadata around a kind's own fields. */
+/** Returns the schema of a whole object: apiVersion, kind and metadata, plus the kind's own fields. */
 export function objectShape<P extends Properties>(kindNames: KindNames, properties: P, description: string) {
   return closedObject(
     {
       apiVersion: Type.Unsafe<string>({
         type: 'string',
         enum: [apiVersionOf(kindNames)],
-        description: 'APIVersion defines what the fields mean: group and version.',
+        description: 'The API group and version of this object.',
       }),
       kind: Type.Unsafe<string>({
         type: 'string',
         enum: [kindNames.kind],
-        description: 'What this object is.',
+        description: 'The kind of this object.',
       }),
       metadata: objectMetaShape,
       ...properties,
@@ -254,7 +297,7 @@ export function objectShape<P extends Properties>(kindNames: KindNames, properti
 
 export const labelSelectorShape = atomic(
   closedObject({
-    matchLabels: optional(stringMap('Labels that must all be equal.')),
+    matchLabels: optional(stringMap('Labels that an object must have, with exactly these values.')),
     matchExpressions: optional(
       list(
         closedObject({
@@ -262,7 +305,7 @@ export const labelSelectorShape = atomic(
           operator: oneOf(['In', 'NotIn', 'Exists', 'DoesNotExist'], 'How the key relates to the values.'),
           values: optional(Type.Array(Type.String())),
         }),
-        'Requirements that must all hold.',
+        'Label requirements that an object must all satisfy.',
       ),
     ),
   }),

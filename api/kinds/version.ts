@@ -1,19 +1,24 @@
-/** Which Gantry this is. Builds of one version are told apart by a digest of their sources, which build.mjs puts in. */
+/**
+ * Gantry's version. Builds of the same version are distinguished by a digest of their sources, which
+ * build.mjs injects.
+ */
 
-/** Not there when the sources run as they are. */
+/** Undefined when running from source without a build. */
 declare const GANTRY_BUILD: string | undefined;
 
 export const gantryVersion = '0.1.0';
 
 /**
- * The release of Kubernetes whose kinds and versions are served: all that its discovery lists. kubectl warns when its own minor
- * version differs by more than one, and charts ask for it.
+ * The Kubernetes minor version whose API kinds and versions are all served. kubectl warns if its own differs
+ * by more than one, and Helm charts check it.
  */
 export const kubernetesMinor = 34;
 
 export const build: string = typeof GANTRY_BUILD === 'undefined' ? '' : GANTRY_BUILD;
 
-/** `version` as one of this build: semantic versions that differ in what follows the plus are as good as each other. */
+/**
+ * Appends the build digest to `version` as semver build metadata, which does not affect version precedence.
+ */
 export function ofThisBuild(version: string): string {
   if (build === '') return version;
   return `${version}${version.includes('+') ? '.' : '+'}${build}`;

@@ -146,7 +146,7 @@ describe('a task with claims', () => {
       'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support',
       { accessModes: ['ReadWriteMany' as const] },
     ],
-    ['wants a block device, and nodes give none', { volumeMode: 'Block' as const }],
+    ['requests a block device, which local volumes do not support', { volumeMode: 'Block' as const }],
     ['is waiting to be bound to the volume in spec.volumeName', { volumeName: 'somewhere' }],
   ])('waits while the claim %s', (problem, spec) => {
     if (spec) cell.state.claims.setClaim(claimOf('data', spec));

@@ -1,28 +1,37 @@
-/** Labels by which EndpointSlices say whose they are, and what else agents read of services. Apart from the schemas, for clients. */
+/**
+ * Labels and annotations of Services and EndpointSlices. Separate from the schemas so that clients need not
+ * load those.
+ */
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 
-/** On every slice: the service it is of. */
+/** The EndpointSlice label that names its Service. */
 export const serviceNameLabel = 'kubernetes.io/service-name';
-/** On every slice: who keeps it. */
+/** The EndpointSlice label that names the controller managing it. */
 export const managedByLabel = 'endpointslice.kubernetes.io/managed-by';
-/** Slices of this manager are the endpoints controller's alone. */
+/** The managed-by value of slices that the endpoints controller owns exclusively. */
 export const endpointsManager = 'endpointslice-controller.gantry.dev';
 
-/** Annotation of the Service `kubernetes`: the range that addresses of services are allotted from, `10.96.0.0/16`. */
+/**
+ * The annotation on the `kubernetes` Service that holds the CIDR from which cluster IPs are allocated, such
+ * as `10.96.0.0/16`.
+ */
 export const serviceRangeAnnotation = 'gantry.dev/service-range';
-/** The same for IPv6, where services can have addresses of both families. */
+/** The annotation that holds the IPv6 Service CIDR in a dual-stack cluster. */
 export const ipv6RangeAnnotation = 'gantry.dev/service-range-ipv6';
 
-/** Annotation of a service: jobs behind it that may have no tasks, `web,web-next`. Who connects wakes them. Kept by a controller. */
+/**
+ * The Service annotation that lists backing jobs that may be scaled to zero, such as `web,web-next`. A
+ * connection to the Service scales them up. A controller maintains it.
+ */
 export const wakesAnnotation = 'gantry.dev/wakes';
 
-/** Those that it names, as `namespace/name`. */
+/** Returns the jobs that a connection to the Service scales up from zero, as `namespace/name`. */
 export function wokenJobs({ namespace, annotations }: ObjectMeta): string[] {
   const jobs = annotations?.[wakesAnnotation];
   return jobs ? jobs.split(',').map((job) => `${namespace}/${job}`) : [];
 }
 
 const endpointsManagerLabel = 'endpoints.kubernetes.io/managed-by';
-/** On Endpoints that nobody has written. */
+/** The labels of Endpoints that are computed rather than written by a user. */
 export const computedLabels = { [endpointsManagerLabel]: 'endpoint-controller' };
 export const isWritten = ({ labels }: ObjectMeta): boolean => labels?.[endpointsManagerLabel] === undefined;

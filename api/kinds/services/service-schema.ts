@@ -1,4 +1,4 @@
-/** What a Service looks like: its schema, and the types that follow from it. service.ts says how it behaves. */
+/** The schema of Service and the types derived from it. Defaulting and validation are in service.ts. */
 import Type, { type Static } from 'typebox';
 import { names } from '../names.ts';
 import {
@@ -32,13 +32,16 @@ const servicePortShape = closedObject(
           { type: 'string', maxLength: 15 },
         ],
         'x-kubernetes-int-or-string': true,
-        description: 'containerPort of the tasks, or the name of one; defaults to port.',
+        description: 'The containerPort of the tasks to forward to, by number or name. Defaults to port.',
       }),
     ),
     nodePort: optional(
-      count('Port on every node (types NodePort and LoadBalancer); allotted when absent.', {
-        maximum: 65535,
-      }),
+      count(
+        'The port opened on every node for types NodePort and LoadBalancer. Allocated automatically if unset.',
+        {
+          maximum: 65535,
+        },
+      ),
     ),
   },
   { description: 'A port of the service.' },
@@ -47,39 +50,46 @@ const servicePortShape = closedObject(
 const serviceSpecShape = closedObject(
   {
     type: withDefault(
-      oneOf(['ClusterIP', 'NodePort', 'LoadBalancer', 'ExternalName'], 'How the service is reached.'),
+      oneOf(['ClusterIP', 'NodePort', 'LoadBalancer', 'ExternalName'], 'How the Service is exposed.'),
       'ClusterIP',
     ),
     selector: optional(
-      atomic(stringMap('Labels of the tasks behind it. Absent: somebody else keeps its endpoints.')),
+      atomic(
+        stringMap('Selects the backend tasks by label. If unset, the endpoints must be managed separately.'),
+      ),
     ),
     ports: optional(
-      list(servicePortShape, 'Its ports.', {
+      list(servicePortShape, 'The ports that the Service exposes.', {
         maxItems: 100,
         mapKeys: ['port', 'protocol'],
       }),
     ),
-    clusterIP: optional(text('Its address: allotted when absent; None makes it headless.')),
+    clusterIP: optional(
+      text(
+        'The virtual IP address of the Service. Allocated automatically if unset. None makes the Service headless.',
+      ),
+    ),
     clusterIPs: optional(
       Type.Array(Type.String(), {
         maxItems: 2,
-        description: 'Its addresses, one of each IP family that it has; clusterIP is the first.',
+        description:
+          'The virtual IP addresses of the Service, one per IP family. The first equals clusterIP.',
       }),
     ),
     ipFamilies: optional(
       Type.Array(oneOf(['IPv4', 'IPv6'], 'IP family.'), {
         maxItems: 2,
-        description: 'Of which it has an address; the first cannot be changed.',
+        description: 'The IP families of the Service. The first is immutable.',
       }),
     ),
     ipFamilyPolicy: optional(
       oneOf(
         ['SingleStack', 'PreferDualStack', 'RequireDualStack'],
-        'SingleStack, the default: an address of one family. PreferDualStack: of both, where the cluster has both. RequireDualStack: of both, or none at all.',
+        'SingleStack (the default) allocates one IP family. PreferDualStack allocates both if the cluster supports them. RequireDualStack allocates both or fails.',
       ),
     ),
     sessionAffinity: withDefault(
-      oneOf(['None', 'ClientIP'], 'ClientIP: connections of one client go to the same task.'),
+      oneOf(['None', 'ClientIP'], 'With ClientIP, connections from the same client go to the same task.'),
       'None',
     ),
     sessionAffinityConfig: optional(
@@ -87,52 +97,68 @@ const serviceSpecShape = closedObject(
         clientIP: optional(
           closedObject({
             timeoutSeconds: withDefault(
-              count('How long that lasts.', { minimum: 1, maximum: 86400 }),
+              count('The number of seconds for which a client sticks to the same task.', {
+                minimum: 1,
+                maximum: 86400,
+              }),
               10_800,
             ),
           }),
         ),
       }),
     ),
-    internalTrafficPolicy: optional(oneOf(['Cluster', 'Local'], 'Local: only tasks on the same node.')),
+    internalTrafficPolicy: optional(
+      oneOf(
+        ['Cluster', 'Local'],
+        "With Local, traffic from inside the cluster only goes to tasks on the client's node.",
+      ),
+    ),
     externalTrafficPolicy: optional(
       oneOf(
         ['Cluster', 'Local'],
-        "Local: a node's port leads to its own tasks only, which see the client's address.",
+        "With Local, a node forwards external traffic only to its own tasks, which preserves the client's IP address.",
       ),
     ),
     allocateLoadBalancerNodePorts: optional(
-      choice('Whether a LoadBalancer has ports on nodes. Default: true.'),
+      choice('Whether to allocate node ports for a LoadBalancer Service. Defaults to true.'),
     ),
     healthCheckNodePort: optional(
       count(
-        'Port of nodes that tells balancers whether there are tasks; of a LoadBalancer with externalTrafficPolicy Local.',
+        'The node port on which load balancers check whether a node has local endpoints. Only for type LoadBalancer with externalTrafficPolicy Local.',
         {
           maximum: 65535,
         },
       ),
     ),
-    trafficDistribution: optional(text('Which tasks are preferred. Kept; nodes spread connections evenly.')),
+    trafficDistribution: optional(
+      text('The preferred distribution of traffic. Stored but ignored: nodes spread connections evenly.'),
+    ),
     loadBalancerSourceRanges: optional(
       list(
         Type.String(),
-        'Who may connect to the address of a LoadBalancer, such as 10.0.0.0/8; ports of nodes are open to all.',
+        'The client CIDRs, such as 10.0.0.0/8, that may connect to the load balancer address. Node ports are not restricted.',
       ),
     ),
     externalIPs: optional(
       list(
         Type.String(),
-        'Addresses that others lead to nodes, which pass on what arrives there for its ports. Who sets them needs the verb use on services/externalips.',
+        'Externally routed IP addresses on which nodes accept traffic for the Service. Setting them requires the verb use on services/externalips.',
       ),
     ),
     loadBalancerIP: optional(
-      text('The address a LoadBalancer is to have, of those that the cluster has for them.'),
+      text("The address requested for a LoadBalancer Service, from the cluster's address pool."),
     ),
-    loadBalancerClass: optional(text('Who is to balance, if not the cluster: gantry.dev/load-balancer.')),
-    publishNotReadyAddresses: optional(flag('The name also leads to tasks that are not ready.')),
-    externalName: optional(text('The name it is an alias of.')),
+    loadBalancerClass: optional(
+      text(
+        'The load balancer implementation to use. If unset, the built-in gantry.dev/load-balancer is used.',
+      ),
+    ),
+    publishNotReadyAddresses: optional(
+      flag('Whether the DNS name of the Service also resolves to tasks that are not ready.'),
+    ),
+    externalName: optional(text('For type ExternalName, the DNS name that the Service is an alias for.')),
   },
-  { description: 'Which tasks, under which address and ports.' },
+  { description: 'The selector, address and ports of the Service.' },
 );
 
 const serviceStatusShape = closedObject({
@@ -144,9 +170,11 @@ const serviceStatusShape = closedObject({
             ip: optional(text('Address.')),
             hostname: optional(text('Name.')),
             ipMode: optional(text('VIP or Proxy.')),
-            ports: optional(list(kept('How a port is doing.'), 'Its ports.')),
+            ports: optional(
+              list(kept('The status of one port.'), 'The status of each port of the load balancer.'),
+            ),
           }),
-          'Where whoever balances receives connections.',
+          'The addresses at which the load balancer accepts connections.',
         ),
       ),
     }),
@@ -157,7 +185,7 @@ const serviceStatusShape = closedObject({
 export const serviceShape = objectShape(
   names.Service,
   { spec: serviceSpecShape, status: withDefault(serviceStatusShape, { loadBalancer: {} }) },
-  'One name and address for a set of tasks.',
+  'A Service gives a set of tasks a stable DNS name and IP address.',
 );
 
 export type Service = Static<typeof serviceShape>;

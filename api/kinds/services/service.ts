@@ -1,11 +1,12 @@
 /**
- * Service (core/v1): one name, and one address, for the tasks its selector finds. The endpoints controller
- * keeps its EndpointSlices; the agents' DNS and address translation read those.
+ * Service (core/v1): a stable name and address for the tasks that its selector matches. The endpoints
+ * controller maintains its EndpointSlices, which node agents use for DNS and NAT.
  *
- *   type ClusterIP     an address of the service range, allotted by the API server
- *   type NodePort      besides, a port on every node;  LoadBalancer the same, and whoever balances may say where
- *   clusterIP None     headless: the name leads to the tasks themselves
- *   type ExternalName  an alias for a name elsewhere
+ *   type ClusterIP     a virtual IP from the Service CIDR, allocated by the API server
+ *   type NodePort      also a port on every node
+ *   type LoadBalancer  like NodePort, plus an address that a load balancer reports in the status
+ *   clusterIP None     headless: the name resolves to the tasks' addresses
+ *   type ExternalName  an alias for an external DNS name
  */
 
 import { canonicalAddress } from '../../../lib/ip-address.ts';
@@ -24,7 +25,7 @@ export type { Service, ServicePort } from './service-schema.ts';
 
 export const serviceKind = defineKind<Service>({
   ...names.Service,
-  description: 'One name and address for a set of tasks.',
+  description: 'A Service gives a set of tasks a stable DNS name and IP address.',
   schema: serviceShape,
   statusSubresource: true,
   selectableFields: {
@@ -33,23 +34,28 @@ export const serviceKind = defineKind<Service>({
   },
   columns: [
     nameColumn,
-    { name: 'Type', type: 'string', description: 'How it is reached.', cell: ({ spec }) => spec.type },
+    {
+      name: 'Type',
+      type: 'string',
+      description: 'How the Service is exposed.',
+      cell: ({ spec }) => spec.type,
+    },
     {
       name: 'Cluster-IP',
       type: 'string',
-      description: 'Its address.',
+      description: 'The virtual IP address of the Service.',
       cell: ({ spec }) => spec.clusterIP ?? '<none>',
     },
     {
       name: 'External-IP',
       type: 'string',
-      description: 'Where it is reached from outside; the name it is an alias of.',
+      description: 'The external addresses of the Service, or its external DNS name.',
       cell: externalAddress,
     },
     {
       name: 'Port(s)',
       type: 'string',
-      description: 'Its ports.',
+      description: 'The ports that the Service exposes.',
       cell: ({ spec }) =>
         (spec.ports ?? [])
           .map(({ port, nodePort, protocol }) => `${port}${nodePort ? `:${nodePort}` : ''}/${protocol}`)
@@ -60,7 +66,7 @@ export const serviceKind = defineKind<Service>({
       name: 'Selector',
       type: 'string',
       priority: 1,
-      description: 'Labels of its tasks.',
+      description: 'The label selector of the backend tasks.',
       cell: ({ spec }) =>
         Object.entries(spec.selector ?? {})
           .map((label) => label.join('='))
@@ -83,7 +89,7 @@ export const serviceKind = defineKind<Service>({
   },
 });
 
-/** Those of the service ranges that it has, and does not only want. */
+/** Returns the Service's cluster IPs. Empty for headless and ExternalName Services, and before allocation. */
 function addressesOf({ type, clusterIP = '', clusterIPs = [clusterIP] }: Service['spec']): string[] {
   return type === 'ExternalName' || clusterIP === 'None' || clusterIP === '' ? [] : clusterIPs;
 }
@@ -98,10 +104,10 @@ function externalAddress(service: Service): string {
 
 function defaultService(service: Service, old?: Service): void {
   const { spec } = service;
-  // Typed clients send 0 where none is said.
+  // Typed clients send 0 for an unset targetPort.
   for (const port of spec.ports ?? []) port.targetPort ||= port.port;
   if (spec.clusterIP === '') delete spec.clusterIP;
-  // Some send an empty list where they say nothing.
+  // Some clients send an empty list for an unset field.
   for (const field of ['clusterIPs', 'ipFamilies'] as const)
     if (spec[field]?.length === 0) delete spec[field];
   if (spec.type === 'ExternalName') {
@@ -119,7 +125,7 @@ function defaultService(service: Service, old?: Service): void {
   else delete spec.sessionAffinityConfig;
 }
 
-/** What a patch to an alias leaves of the address before, nobody asked for. */
+/** Clears the cluster IP fields that remain when a patch changes the type to ExternalName. */
 function dropAddress(spec: Service['spec']): void {
   for (const field of ['clusterIP', 'clusterIPs', 'ipFamilies', 'ipFamilyPolicy'] as const)
     delete spec[field];
@@ -183,14 +189,17 @@ function validateAlias({ externalName = '', clusterIP }: Service['spec']): Cause
       : [
           {
             field: 'spec.clusterIP',
-            message: 'must not be set for an ExternalName',
+            message: 'may not be set for an ExternalName Service',
             reason: 'FieldValueForbidden' as const,
           },
         ]),
   ];
 }
 
-/** Whether the address is of the service range, the API server knows; that it stays, this does. */
+/**
+ * Checks that the cluster IP is consistent and unchanged. The API server checks separately that it is in the
+ * Service CIDR.
+ */
 function validateAddress(spec: Service['spec'], old?: Service): Cause[] {
   const { clusterIP, clusterIPs } = spec;
   const causes: Cause[] = [];

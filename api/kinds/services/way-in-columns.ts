@@ -1,11 +1,17 @@
-/** What `get` shows of an Ingress or a Gateway beyond its status, whose fields are not ours: annotations that its controller writes. */
+/**
+ * Extra `get` columns for Ingresses and Gateways. Their controllers publish the values in annotations,
+ * because the status schemas are defined upstream.
+ */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** `1/2`: of the ports of Services that it leads to, how many have a task that takes requests. */
+/** The number of backend Service ports that have a ready task, out of the total, such as `1/2`. */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
-/** `2027-03-24`: the day on which the first of its certificates ends. */
+/** The date on which the first TLS certificate expires, such as `2027-03-24`. */
 export const certificateEndAnnotation = 'gantry.dev/certificate-end';
-/** Of an Ingress, whose status has no conditions: what is wrong with it, a line each: `HostTaken: host shop.example: …`. */
+/**
+ * The problems of an Ingress, whose status has no conditions. One per line, such as `HostTaken: host
+ * shop.example: …`.
+ */
 export const problemsAnnotation = 'gantry.dev/problems';
 
 export function problemsCell({ metadata }: KubeObject): string {

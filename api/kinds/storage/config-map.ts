@@ -1,4 +1,4 @@
-/** ConfigMap (core/v1): text and bytes by key. */
+/** ConfigMap (core/v1): configuration data as key-value pairs of text or bytes. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -10,18 +10,18 @@ import { flag, objectShape, optional, stringMap } from '../shapes.ts';
 const configMapShape = objectShape(
   names.ConfigMap,
   {
-    data: optional(stringMap('Text by key.')),
-    binaryData: optional(stringMap('Bytes by key, base64.')),
-    immutable: optional(flag('Refuse every later change.')),
+    data: optional(stringMap('The configuration data, as text values.')),
+    binaryData: optional(stringMap('Binary data, as base64-encoded values.')),
+    immutable: optional(flag('If true, the data can no longer be changed.')),
   },
-  'Configuration: text and bytes by key.',
+  'A ConfigMap holds configuration data as key-value pairs.',
 );
 
 export type ConfigMap = Static<typeof configMapShape>;
 
 export const configMapKind = defineKind<ConfigMap>({
   ...names.ConfigMap,
-  description: 'Configuration: text and bytes by key.',
+  description: 'A ConfigMap holds configuration data as key-value pairs.',
   schema: configMapShape,
   statusSubresource: false,
   columns: [
@@ -45,10 +45,13 @@ export const configMapKind = defineKind<ConfigMap>({
   },
 });
 
-/** As in Kubernetes; also what an etcd takes. */
+/** The maximum total size of the values. It matches Kubernetes and fits in an etcd request. */
 const maxDataBytes = 1024 * 1024;
 
-/** Of all values together. What has grown beyond the limit before there was one may stay, or shrink. */
+/**
+ * Checks the total size of the values. An object that exceeded the limit before it was introduced may keep
+ * its size or shrink.
+ */
 export function sizeCauses(bytes: number, bytesBefore = 0): Cause[] {
   if (bytes <= Math.max(maxDataBytes, bytesBefore)) return [];
   const message = `Too long: has ${bytes} bytes, and may not have more than ${maxDataBytes}`;
@@ -76,7 +79,7 @@ export function keyedDataCauses(
   });
 }
 
-/** Line breaks in base64 mean nothing. */
+/** Removes line breaks from base64 values, where they are insignificant. */
 export function joinLines(data: Record<string, string> = {}): void {
   for (const [key, value] of Object.entries(data))
     if (/[\r\n]/.test(value)) data[key] = value.replace(/[\r\n]/g, '');

@@ -1,7 +1,7 @@
 /**
- * PersistentVolumeClaim (core/v1): a volume somebody wants, by a name that tasks can mount. It outlives them.
+ * PersistentVolumeClaim (core/v1): a request for storage that tasks mount by name and that outlives them.
  *
- *   Pending ──▶ Bound ──▶ Lost (its volume is gone)
+ *   Pending ──▶ Bound ──▶ Lost (its volume no longer exists)
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -30,42 +30,57 @@ import { claimProtection } from './volume-names.ts';
 const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
 
 export const accessModesShape = list(
-  oneOf(modes, 'ReadWriteOnce: the tasks of one node; ReadWriteOncePod: one task.'),
-  'How it may be mounted.',
+  oneOf(
+    modes,
+    'An access mode. ReadWriteOnce allows the tasks of one node; ReadWriteOncePod allows a single task.',
+  ),
+  'The ways in which the volume can be mounted.',
   { minItems: 1 },
 );
 export const volumeModeShape = withDefault(
-  oneOf(['Filesystem', 'Block'], 'Filesystem; nobody gives a volume to a claim that wants a block device.'),
+  oneOf(
+    ['Filesystem', 'Block'],
+    'Only Filesystem is supported. A claim for a Block volume is not provisioned.',
+  ),
   'Filesystem',
 );
 
-/** What is asked for. */
+/** The schema of a PersistentVolumeClaim's spec. */
 export const claimSpecShape = closedObject({
   accessModes: accessModesShape,
   resources: closedObject({
-    requests: quantities('storage: how much must fit in.'),
-    limits: optional(quantities('storage: kept for clients.')),
+    requests: quantities('The minimum size of the volume, under the key storage.'),
+    limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
   }),
   selector: optional(labelSelectorShape),
   storageClassName: optional(
-    unlessAbsent(text('Class of the volume; default is the class that is marked so.')),
+    unlessAbsent(
+      text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
+    ),
   ),
   volumeMode: volumeModeShape,
-  volumeName: optional(text('The volume it is bound to.')),
-  dataSource: optional(kept('What is to be in it. No provisioner of nodes can do that: the claim waits.')),
-  dataSourceRef: optional(kept('The same.')),
-  volumeAttributesClassName: optional(text('Kept for provisioners.')),
+  volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
+  dataSource: optional(
+    kept(
+      'The source to populate the volume from. The local provisioner does not support this, so the claim stays Pending.',
+    ),
+  ),
+  dataSourceRef: optional(kept('Like dataSource, and also not supported by the local provisioner.')),
+  volumeAttributesClassName: optional(text('Stored for external provisioners.')),
 });
 
 export const claimStatusShape = withDefault(
   closedObject({
-    phase: withDefault(oneOf(['Pending', 'Bound', 'Lost'], 'Whether it has a volume.'), 'Pending'),
+    phase: withDefault(
+      oneOf(['Pending', 'Bound', 'Lost'], 'Whether the claim is bound to a volume.'),
+      'Pending',
+    ),
     accessModes: optional(accessModesShape),
-    capacity: optional(quantities('What its volume has.')),
-    allocatedResources: optional(quantities('What it is growing to.')),
-    allocatedResourceStatuses: optional(stringMap('How that is going.')),
-    currentVolumeAttributesClassName: optional(text('Kept for provisioners.')),
-    modifyVolumeStatus: optional(kept('Kept for provisioners.')),
+    capacity: optional(quantities('The capacity of the bound volume.')),
+    allocatedResources: optional(quantities('The size that the volume is being expanded to.')),
+    allocatedResourceStatuses: optional(stringMap('The progress of the volume expansion.')),
+    currentVolumeAttributesClassName: optional(text('Stored for external provisioners.')),
+    modifyVolumeStatus: optional(kept('Stored for external provisioners.')),
     conditions: optional(conditionsShape),
   }),
   {},
@@ -77,7 +92,7 @@ const claimShape = objectShape(
     spec: claimSpecShape,
     status: claimStatusShape,
   },
-  'A volume that tasks mount by this name, and that outlives them.',
+  'A PersistentVolumeClaim requests a volume that tasks mount by name and that outlives them.',
 );
 
 export type PersistentVolumeClaim = Static<typeof claimShape>;
@@ -85,7 +100,7 @@ export type AccessMode = (typeof modes)[number];
 
 export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   ...names.PersistentVolumeClaim,
-  description: 'A volume that tasks mount by this name, and that outlives them.',
+  description: 'A PersistentVolumeClaim requests a volume that tasks mount by name and that outlives them.',
   schema: claimShape,
   statusSubresource: true,
   columns: [
@@ -93,20 +108,25 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
     {
       name: 'Status',
       type: 'string',
-      description: 'Whether it has a volume.',
+      description: 'Whether the claim is bound to a volume.',
       cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
     },
-    { name: 'Volume', type: 'string', description: 'Its volume.', cell: ({ spec }) => spec.volumeName ?? '' },
+    {
+      name: 'Volume',
+      type: 'string',
+      description: 'The PersistentVolume that the claim is bound to.',
+      cell: ({ spec }) => spec.volumeName ?? '',
+    },
     {
       name: 'Capacity',
       type: 'string',
-      description: 'What its volume has.',
+      description: 'The capacity of the bound volume.',
       cell: ({ status }) => status.capacity?.['storage'] ?? '',
     },
     {
       name: 'Access Modes',
       type: 'string',
-      description: 'How its volume may be mounted.',
+      description: 'The access modes of the bound volume.',
       cell: ({ status }) => shortModes(status.accessModes),
     },
     {
@@ -120,7 +140,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
       name: 'VolumeMode',
       type: 'string',
       priority: 1,
-      description: 'What containers see.',
+      description: 'Whether the volume is a filesystem or a block device.',
       cell: ({ spec }) => spec.volumeMode,
     },
   ],
@@ -136,17 +156,17 @@ export function shortModes(all: readonly AccessMode[] = []): string {
   return all.map((mode) => short[mode]).join(',');
 }
 
-/** `path`: where the spec stands in its object. */
+/** Validates a claim's spec. `path` is the spec's field path in its object. */
 export function claimSpecCauses(spec: PersistentVolumeClaim['spec'], path: string): Cause[] {
   return storageCauses(spec.resources.requests['storage'], `${path}.resources.requests.storage`);
 }
 
 export function storageCauses(storage: string | undefined, field: string): Cause[] {
   if (storage === undefined) return [{ field, message: 'Required value', reason: 'FieldValueRequired' }];
-  return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be more than 0' }];
+  return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }
 
-/** The volume may be named later; nothing else of what was asked for changes. */
+/** Rejects changes to a claim's spec, except for setting volumeName if it was unset. */
 function fixedCauses({ spec }: PersistentVolumeClaim, old: PersistentVolumeClaim | undefined): Cause[] {
   if (!old) return [];
   const before = { ...old.spec, volumeName: old.spec.volumeName ?? spec.volumeName };

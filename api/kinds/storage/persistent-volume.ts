@@ -1,7 +1,7 @@
 /**
- * PersistentVolume (core/v1): a directory of one node that outlives the tasks which mount it.
+ * PersistentVolume (core/v1): a directory on one node that outlives the tasks that mount it.
  *
- *   Available ──▶ Bound ──▶ Released (its claim is gone) ──▶ deleted, or kept (reclaim policy Retain)
+ *   Available ──▶ Bound ──▶ Released (claim deleted) ──▶ deleted, or retained (reclaim policy Retain)
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -31,14 +31,14 @@ import { nodeOfVolume, volumeProtection } from './volume-names.ts';
 
 export const reclaimPolicyShape = oneOf(
   ['Delete', 'Retain', 'Recycle'],
-  'What becomes of a volume whose claim is gone: Delete or Retain.',
+  'What happens to a volume when its claim is deleted: Delete or Retain.',
 );
 
-/** Objects that describe them are taken, and no task can mount them. */
+/** Volume sources that the API accepts but that tasks cannot mount. */
 const foreignSources = Object.fromEntries(
   ['hostPath', ...foreignVolumeSources].map((source) => [
     source,
-    optional(kept('A volume that nodes cannot mount.')),
+    optional(kept('A volume source that Gantry nodes cannot mount.')),
   ]),
 ) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof kept>>>>;
 type ForeignSource = 'hostPath' | (typeof foreignVolumeSources)[number];
@@ -48,16 +48,16 @@ const volumeShape = objectShape(
   {
     spec: closedObject({
       accessModes: accessModesShape,
-      capacity: quantities('storage: how much may be in it.'),
+      capacity: quantities('The size of the volume, under the key storage.'),
       local: optional(
         closedObject({
           path: text('Absolute path on the node.'),
-          fsType: optional(text('Kept for clients.')),
+          fsType: optional(text('Stored but not used by Gantry.')),
         }),
       ),
       ...foreignSources,
-      mountOptions: optional(list(text('An option.'), 'Kept for clients.')),
-      volumeAttributesClassName: optional(text('Kept for provisioners.')),
+      mountOptions: optional(list(text('A mount option.'), 'Mount options. Stored but not used by Gantry.')),
+      volumeAttributesClassName: optional(text('Stored for external provisioners.')),
       nodeAffinity: optional(
         closedObject({ required: optional(closedObject({ nodeSelectorTerms: nodeSelectorTermsShape })) }),
       ),
@@ -69,24 +69,27 @@ const volumeShape = objectShape(
     status: withDefault(
       closedObject({
         phase: withDefault(
-          oneOf(['Pending', 'Available', 'Bound', 'Released', 'Failed'], 'Whether somebody has it.'),
+          oneOf(
+            ['Pending', 'Available', 'Bound', 'Released', 'Failed'],
+            'Whether the volume is available, bound to a claim or released.',
+          ),
           'Pending',
         ),
-        reason: optional(text('One CamelCase word.')),
-        message: optional(text('For people.')),
-        lastPhaseTransitionTime: optional(time('Since when it has been so.')),
+        reason: optional(text('The reason for the phase, as one CamelCase word.')),
+        message: optional(text('A human-readable explanation of the phase.')),
+        lastPhaseTransitionTime: optional(time('When the phase last changed.')),
       }),
       {},
     ),
   },
-  'A directory of a node that outlives the tasks which mount it.',
+  'A PersistentVolume is a directory on a node that outlives the tasks that mount it.',
 );
 
 export type PersistentVolume = Static<typeof volumeShape>;
 
 export const persistentVolumeKind = defineKind<PersistentVolume>({
   ...names.PersistentVolume,
-  description: 'A directory of a node that outlives the tasks which mount it.',
+  description: 'A PersistentVolume is a directory on a node that outlives the tasks that mount it.',
   schema: volumeShape,
   statusSubresource: true,
   selectableFields: { 'spec.nodeName': nodeOfVolume },
@@ -95,48 +98,53 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     {
       name: 'Capacity',
       type: 'string',
-      description: 'How much may be in it.',
+      description: 'The size of the volume.',
       cell: ({ spec }) => spec.capacity['storage'] ?? '',
     },
     {
       name: 'Access Modes',
       type: 'string',
-      description: 'How it may be mounted.',
+      description: 'The ways in which the volume can be mounted.',
       cell: ({ spec }) => shortModes(spec.accessModes),
     },
     {
       name: 'Reclaim Policy',
       type: 'string',
-      description: 'What becomes of it when its claim is gone.',
+      description: 'What happens to the volume when its claim is deleted.',
       cell: ({ spec }) => spec.persistentVolumeReclaimPolicy,
     },
     {
       name: 'Status',
       type: 'string',
-      description: 'Whether somebody has it.',
+      description: 'Whether the volume is available, bound to a claim or released.',
       cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
     },
-    { name: 'Claim', type: 'string', description: 'Who has it.', cell: claimCell },
+    { name: 'Claim', type: 'string', description: 'The claim that the volume is bound to.', cell: claimCell },
     {
       name: 'StorageClass',
       type: 'string',
-      description: 'Its class.',
+      description: 'The StorageClass of the volume.',
       cell: ({ spec }) => spec.storageClassName ?? '',
     },
-    { name: 'Reason', type: 'string', description: 'Why.', cell: ({ status }) => status.reason ?? '' },
+    {
+      name: 'Reason',
+      type: 'string',
+      description: 'The reason for the phase.',
+      cell: ({ status }) => status.reason ?? '',
+    },
     ageColumn,
     {
       name: 'Node',
       type: 'string',
       priority: 1,
-      description: 'Where it is.',
+      description: 'The node that hosts the volume.',
       cell: (volume) => nodeOfVolume(volume) ?? '',
     },
     {
       name: 'VolumeMode',
       type: 'string',
       priority: 1,
-      description: 'What containers see.',
+      description: 'Whether the volume is a filesystem or a block device.',
       cell: ({ spec }) => spec.volumeMode,
     },
   ],
@@ -150,7 +158,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
             'spec: tasks can only mount local volumes whose nodeAffinity names their node (kubernetes.io/hostname)',
           ]),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
-        ? ['spec.persistentVolumeReclaimPolicy: nobody recycles volumes: it is kept, as with Retain']
+        ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']
         : []),
     ],
   },
@@ -164,16 +172,19 @@ function validateVolume(volume: PersistentVolume): Cause[] {
   const { spec } = volume;
   const causes = storageCauses(spec.capacity['storage'], 'spec.capacity.storage');
   if (spec.local && spec.volumeMode === 'Block')
-    causes.push(forbidden('spec.volumeMode', 'nodes give no block devices'));
+    causes.push(forbidden('spec.volumeMode', 'local volumes do not support Block mode'));
   const sources = ['local', ...Object.keys(foreignSources)].filter((source) => source in spec);
   if (sources.length !== 1)
-    causes.push({ field: 'spec', message: `must have exactly one source, has ${sources.length}` });
+    causes.push({
+      field: 'spec',
+      message: `must specify exactly one volume source, but specifies ${sources.length}`,
+    });
   if (spec.local && !isPlainPath(spec.local.path))
     causes.push({ field: 'spec.local.path', message: 'must be an absolute path without ..' });
   if (spec.local && !spec.nodeAffinity?.required)
     causes.push({
       field: 'spec.nodeAffinity.required',
-      message: 'a local volume must say where it is',
+      message: 'a local volume requires node affinity',
       reason: 'FieldValueRequired',
     });
   return causes;

@@ -1,4 +1,4 @@
-/** Secret (core/v1): bytes by key that must not be shown. `stringData` is a write-only convenience. */
+/** Secret (core/v1): confidential data as key-value pairs. `stringData` is a write-only convenience. */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -15,25 +15,27 @@ import {
 const secretShape = objectShape(
   names.Secret,
   {
-    data: optional(stringMap('Bytes by key, base64.')),
-    stringData: optional(stringMap('Text by key; merged into data on write, never read back.')),
-    type: withDefault(text('What the secret is for.'), 'Opaque'),
-    immutable: optional(flag('Refuse every later change.')),
+    data: optional(stringMap('The secret data, as base64-encoded values.')),
+    stringData: optional(
+      stringMap('Secret data as plain text. Write-only: it is merged into data and never returned.'),
+    ),
+    type: withDefault(text('The type of the Secret, which indicates how its data is used.'), 'Opaque'),
+    immutable: optional(flag('If true, the data can no longer be changed.')),
   },
-  'Bytes by key that must not be shown.',
+  'A Secret holds confidential data as key-value pairs.',
 );
 
 export type Secret = Static<typeof secretShape>;
 
 export const secretKind = defineKind<Secret>({
   ...names.Secret,
-  description: 'Bytes by key that must not be shown.',
+  description: 'A Secret holds confidential data as key-value pairs.',
   schema: secretShape,
   statusSubresource: false,
   selectableFields: { type: ({ type }) => type },
   columns: [
     nameColumn,
-    { name: 'Type', type: 'string', description: 'What it is for.', cell: ({ type }) => type },
+    { name: 'Type', type: 'string', description: 'The type of the Secret.', cell: ({ type }) => type },
     {
       name: 'Data',
       type: 'integer',

@@ -1,4 +1,4 @@
-/** StorageClass (storage.k8s.io/v1): where the volumes of claims come from, and when. */
+/** StorageClass (storage.k8s.io/v1): how and when volumes are provisioned for claims. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -12,29 +12,37 @@ const storageClassShape = objectShape(
   names.StorageClass,
   {
     provisioner: text(
-      `${localProvisioner}: a directory on the node of the first task. Any other makes no volumes here.`,
+      `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. Gantry implements no other provisioner.`,
       { minLength: 1 },
     ),
-    parameters: optional(stringMap('For the provisioner.')),
+    parameters: optional(stringMap('Provisioner-specific parameters.')),
     reclaimPolicy: withDefault(reclaimPolicyShape, 'Delete'),
     volumeBindingMode: withDefault(
-      oneOf(['Immediate', 'WaitForFirstConsumer'], 'When a claim gets its volume.'),
+      oneOf(['Immediate', 'WaitForFirstConsumer'], 'When a claim is bound to a volume.'),
       'Immediate',
     ),
-    mountOptions: optional(list(text('An option.'), 'For volumes that nodes mount. Kept for provisioners.')),
-    allowedTopologies: optional(
-      list(kept('Labels of nodes.'), 'Where volumes may be. Kept for provisioners.'),
+    mountOptions: optional(
+      list(
+        text('A mount option.'),
+        'Mount options for volumes of this class. Stored for external provisioners.',
+      ),
     ),
-    allowVolumeExpansion: optional(flag('Kept for clients; volumes do not grow.')),
+    allowedTopologies: optional(
+      list(
+        kept('A selector on node labels.'),
+        'The topologies in which volumes may be provisioned. Stored for external provisioners.',
+      ),
+    ),
+    allowVolumeExpansion: optional(flag('Stored but ignored: Gantry does not expand volumes.')),
   },
-  'Where the volumes of claims come from, and when.',
+  'A StorageClass defines how and when volumes are provisioned for claims.',
 );
 
 export type StorageClass = Static<typeof storageClassShape>;
 
 export const storageClassKind = defineKind<StorageClass>({
   ...names.StorageClass,
-  description: 'Where the volumes of claims come from, and when.',
+  description: 'A StorageClass defines how and when volumes are provisioned for claims.',
   schema: storageClassShape,
   statusSubresource: false,
   columns: [
@@ -42,25 +50,25 @@ export const storageClassKind = defineKind<StorageClass>({
     {
       name: 'Provisioner',
       type: 'string',
-      description: 'Who makes the volumes.',
+      description: 'The provisioner that creates the volumes.',
       cell: ({ provisioner }) => provisioner,
     },
     {
       name: 'ReclaimPolicy',
       type: 'string',
-      description: 'What becomes of them when their claims are gone.',
+      description: 'What happens to a volume when its claim is deleted.',
       cell: ({ reclaimPolicy }) => reclaimPolicy,
     },
     {
       name: 'VolumeBindingMode',
       type: 'string',
-      description: 'When a claim gets its volume.',
+      description: 'When a claim is bound to a volume.',
       cell: ({ volumeBindingMode }) => volumeBindingMode,
     },
     {
       name: 'AllowVolumeExpansion',
       type: 'string',
-      description: 'Whether volumes may grow.',
+      description: 'Whether volumes may be expanded.',
       cell: ({ allowVolumeExpansion = false }) => String(allowVolumeExpansion),
     },
     ageColumn,
@@ -80,7 +88,10 @@ function nameCell({ metadata: { name, annotations = {} } }: StorageClass): strin
   return annotations[defaultClassAnnotation] === 'true' ? `${name} (default)` : name;
 }
 
-/** A volume that is made before anybody knows where its tasks fit would decide where they run. */
+/**
+ * Requires WaitForFirstConsumer for local volumes: one created before scheduling would pin its tasks to a
+ * node where they may not fit.
+ */
 function bindingCauses({ provisioner, volumeBindingMode }: StorageClass): Cause[] {
   if (provisioner !== localProvisioner || volumeBindingMode === 'WaitForFirstConsumer') return [];
   const message = `must be WaitForFirstConsumer with provisioner ${localProvisioner}`;

@@ -1,40 +1,48 @@
-/** What is written in objects about volumes that live on nodes: names and marks that clients need without the schemas. */
+/** Names, annotations and helpers for local volumes, which clients can use without loading the schemas. */
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { hostnameLabel } from '../names.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
 
-/** StorageClass.provisioner of volumes that are directories of nodes, made where their first task goes. */
+/**
+ * The provisioner of local volumes, which are directories created on the node of the first task that uses
+ * them.
+ */
 export const localProvisioner = 'gantry.dev/local';
-/** The class of that provisioner which every cluster has, its default. */
+/** The name of the default StorageClass, which exists in every cluster and uses the local provisioner. */
 export const localClassName = 'local';
-/** Annotation of the StorageClass that claims without one get: "true". */
+/** Set to "true" on the StorageClass that applies to claims without a class. */
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class';
-/** Annotation of a volume: who made it. */
+/** The volume annotation that names its provisioner. */
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
 
-/** metadata.finalizers entries. A claim stays while a task uses it, a volume while it is bound to a claim. */
+/** Finalizers that block deletion of a claim while a task uses it, and of a volume while it is bound. */
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';
-/** A volume stays until its node's agent has removed what is in it. */
+/** The finalizer that blocks deletion of a volume until the node agent has removed its data. */
 export const localVolumeFinalizer = 'gantry.dev/local-volume';
 
 interface VolumeAffinity {
   required?: { nodeSelectorTerms: NodeSelectorTerm[] };
 }
 
-/** Annotation of a volume whose directory its node has made: "true". Without it, the next task may make it. */
+/**
+ * Set to "true" on a volume once its node has created the directory. Until then, the next task may create it.
+ */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
-/** Annotation of a volume whose directory its node has made and no longer finds: "true". Its claim is Lost. */
+/**
+ * Set to "true" on a volume whose directory was created but has disappeared from the node. Its claim becomes
+ * Lost.
+ */
 export const dataMissingAnnotation = 'gantry.dev/data-missing';
 
-/** That a volume is on this node and no other. */
+/** Returns the node affinity that pins a volume to one node. */
 export function affinityTo(node: string): VolumeAffinity {
   const requirement = { key: hostnameLabel, operator: 'In' as const, values: [node] };
   return { required: { nodeSelectorTerms: [{ matchExpressions: [requirement] }] } };
 }
 
-/** The one node a volume is on; undefined when its affinity says anything else. */
+/** Returns the node of a volume, or undefined if its affinity does not name exactly one node. */
 export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity } }): string | undefined {
   const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const [{ matchExpressions = [], matchFields = [] } = {}] = terms;
@@ -43,12 +51,18 @@ export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity }
   return isOne && key === hostnameLabel && operator === 'In' && values.length === 1 ? values[0] : undefined;
 }
 
-/** Whether the space it takes is set aside on its node's disk. */
+/**
+ * Reports whether the local provisioner created the volume, in which case its size is reserved on the node's
+ * disk.
+ */
 export function isProvisioned({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[provisionedByAnnotation] === localProvisioner;
 }
 
-/** Whether its node has made its directory: one that is not there then is lost. */
+/**
+ * Reports whether the node has created the volume's directory, in which case a missing directory means data
+ * loss.
+ */
 export function hasData({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[hasDataAnnotation] === 'true';
 }
@@ -64,8 +78,8 @@ interface PlacedVolume {
 }
 
 /**
- * The node whose machine must be kept for this volume: the volume is bound, or was, and has not been deleted.
- * Undefined for a volume that was never used.
+ * Returns the node that must not be deprovisioned because it holds this volume's data: the volume is or was
+ * bound, and is not deleted. Returns undefined for a volume that was never used.
  */
 export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   const { metadata, spec, status } = volume;
@@ -80,13 +94,15 @@ export function volumeWithClaim({ metadata, spec: { claimRef }, status }: Placed
   return `${metadata.name} (${status?.phase === 'Released' ? `retained from ${claim}` : claim})`;
 }
 
-/** What the spec of a claim asks for that a new directory of a node is not; undefined: nothing. */
+/** Returns why an empty local directory cannot satisfy the claim, or undefined if it can. */
 export function wantsMore({
   spec,
 }: {
   spec: { dataSource?: unknown; dataSourceRef?: unknown; volumeMode: string };
 }): string | undefined {
   if ((spec.dataSource ?? spec.dataSourceRef) !== undefined)
-    return 'wants data in its volume, and new ones are empty';
-  return spec.volumeMode === 'Block' ? 'wants a block device, and nodes give none' : undefined;
+    return 'requests a data source, but new local volumes are always empty';
+  return spec.volumeMode === 'Block'
+    ? 'requests a block device, which local volumes do not support'
+    : undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * How a Kubernetes API server shares out its time (flowcontrol.apiserver.k8s.io/v1), and which runtimes nodes have
- * (node.k8s.io/v1). Gantry's server has limits of its own (api/server/http/overload.ts), and its nodes one runtime.
+ * API Priority and Fairness (flowcontrol.apiserver.k8s.io/v1) and RuntimeClass (node.k8s.io/v1), stored for
+ * compatibility. Gantry's API server has its own limits (api/server/http/overload.ts), and each node has one
+ * runtime.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
@@ -16,14 +17,26 @@ interface FlowSchema extends KubeObject {
 }
 
 export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
-  description: 'Which requests belong to which priority level; has no effect here.',
+  description: 'A FlowSchema assigns API requests to a priority level. It has no effect in Gantry.',
   columns: [
-    ['PriorityLevel', 'Where its requests wait.', ({ spec }) => spec.priorityLevelConfiguration.name],
-    ['MatchingPrecedence', 'Lowest first.', ({ spec }) => spec.matchingPrecedence],
-    ['DistinguisherMethod', 'Who shares a queue.', ({ spec }) => shown(spec.distinguisherMethod?.type)],
+    [
+      'PriorityLevel',
+      'The priority level of matching requests.',
+      ({ spec }) => spec.priorityLevelConfiguration.name,
+    ],
+    [
+      'MatchingPrecedence',
+      'The order in which FlowSchemas are matched, lowest first.',
+      ({ spec }) => spec.matchingPrecedence,
+    ],
+    [
+      'DistinguisherMethod',
+      'How requests are divided into flows.',
+      ({ spec }) => shown(spec.distinguisherMethod?.type),
+    ],
     [
       'MissingPL',
-      'Whether its level is missing.',
+      'Whether the referenced priority level is missing.',
       ({ status }) => status.conditions?.find(({ type }) => type === 'Dangling')?.status ?? '?',
     ],
   ],
@@ -42,19 +55,31 @@ interface PriorityLevel extends KubeObject {
 const queuing = ({ spec }: PriorityLevel) => spec.limited?.limitResponse?.queuing;
 
 export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelConfiguration, {
-  description: 'How many requests of a level are served at once; has no effect here.',
+  description: 'Limits the concurrent API requests of a priority level. It has no effect in Gantry.',
   columns: [
-    ['Type', 'Whether it has limits.', ({ spec }) => spec.type],
-    ['NominalConcurrencyShares', 'Its part.', ({ spec }) => shown(spec.limited?.nominalConcurrencyShares)],
-    ['Queues', 'How many.', (level) => shown(queuing(level)?.queues)],
-    ['HandSize', 'Of how many a flow has its choice.', (level) => shown(queuing(level)?.handSize)],
-    ['QueueLengthLimit', 'How many may wait in each.', (level) => shown(queuing(level)?.queueLengthLimit)],
+    ['Type', 'Whether the level is Limited or Exempt.', ({ spec }) => spec.type],
+    [
+      'NominalConcurrencyShares',
+      "The level's share of the API server's concurrency.",
+      ({ spec }) => shown(spec.limited?.nominalConcurrencyShares),
+    ],
+    ['Queues', 'The number of queues.', (level) => shown(queuing(level)?.queues)],
+    [
+      'HandSize',
+      'The number of queues that each flow can choose from.',
+      (level) => shown(queuing(level)?.handSize),
+    ],
+    [
+      'QueueLengthLimit',
+      'The maximum number of requests in each queue.',
+      (level) => shown(queuing(level)?.queueLengthLimit),
+    ],
   ],
 });
 
 export const runtimeClassKind = messageKind<KubeObject & { handler: string }>(names.RuntimeClass, {
-  description: 'Which runtime runs a pod that names it.',
-  columns: [['Handler', 'What nodes call the runtime.', ({ handler }) => handler]],
+  description: 'A RuntimeClass names a container runtime that pods can request.',
+  columns: [['Handler', 'The name of the runtime handler on nodes.', ({ handler }) => handler]],
   validate: ({ handler }, old) =>
     old && old.handler !== handler ? [{ field: 'handler', message: 'field is immutable' }] : [],
 });

@@ -1,4 +1,7 @@
-/** Devices that drivers tell of, and claims of them (resource.k8s.io/v1); tasks have devices through CDI files instead. */
+/**
+ * Dynamic resource allocation kinds (resource.k8s.io/v1), stored for compatibility. Tasks get devices through
+ * CDI files instead.
+ */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from './message-kind.ts';
@@ -8,8 +11,8 @@ interface ResourceClaim extends KubeObject {
 }
 
 export const resourceClaimKind = messageKind<ResourceClaim>(names.ResourceClaim, {
-  description: 'Devices that somebody wants.',
-  columns: [['State', 'Whether it has them.', stateOf]],
+  description: 'A ResourceClaim is a request for devices.',
+  columns: [['State', 'Whether the devices are allocated and reserved.', stateOf]],
 });
 
 function stateOf({ metadata, status: { allocation, reservedFor = [] } }: ResourceClaim): string {
@@ -22,7 +25,7 @@ function stateOf({ metadata, status: { allocation, reservedFor = [] } }: Resourc
 }
 
 export const resourceClaimTemplateKind = messageKind(names.ResourceClaimTemplate, {
-  description: 'A claim of devices for each pod that names it.',
+  description: 'A template from which a ResourceClaim is created for each pod that references it.',
 });
 
 interface ResourceSlice extends KubeObject {
@@ -30,14 +33,14 @@ interface ResourceSlice extends KubeObject {
 }
 
 export const resourceSliceKind = messageKind<ResourceSlice>(names.ResourceSlice, {
-  description: 'Devices that a driver has to give.',
+  description: 'A ResourceSlice lists the devices that a driver provides.',
   columns: [
-    ['Node', 'Where they are.', ({ spec }) => spec.nodeName],
-    ['Driver', 'Who gives them.', ({ spec }) => spec.driver],
-    ['Pool', 'What they belong to.', ({ spec }) => spec.pool.name],
+    ['Node', 'The node that has the devices.', ({ spec }) => spec.nodeName],
+    ['Driver', 'The driver that provides the devices.', ({ spec }) => spec.driver],
+    ['Pool', 'The pool that the devices belong to.', ({ spec }) => spec.pool.name],
   ],
 });
 
 export const deviceClassKind = messageKind(names.DeviceClass, {
-  description: 'Which devices a claim of this class may get.',
+  description: 'A DeviceClass selects the devices that claims of the class can be allocated.',
 });

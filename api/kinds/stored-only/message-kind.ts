@@ -1,5 +1,6 @@
 /**
- * A kind that is stored and served for programs and manifests of Kubernetes, and whose fields are told in a table.
+ * Defines a kind whose schema is derived from its protobuf message, so that Kubernetes clients and manifests
+ * can store and read it.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import {
@@ -15,7 +16,7 @@ import { kindShape } from '../protobuf/message-shape.ts';
 
 interface MessageKind<T extends KubeObject> extends Strategy<T> {
   description: string;
-  /** Between the name and the age: their names, what they say, and where it is. */
+  /** The table columns between Name and Age. */
   columns?: readonly (readonly [name: string, description: string, cell: Column<T>['cell']])[];
   selectableFields?: KindDefinition<T>['selectableFields'];
 }
@@ -45,6 +46,6 @@ export function messageKind<T extends KubeObject>(
   });
 }
 
-/** As kubectl shows that nothing is said. */
+/** Formats a table cell, showing `<none>` for an empty value as kubectl does. */
 export const shown = (value: unknown): string =>
   value === undefined || value === '' ? '<none>' : String(value);

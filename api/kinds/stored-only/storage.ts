@@ -1,4 +1,4 @@
-/** What drivers of CSI say of themselves, of nodes and of volumes (storage.k8s.io/v1). */
+/** The CSI kinds (storage.k8s.io/v1), in which drivers describe themselves, nodes and volumes. */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from './message-kind.ts';
@@ -8,8 +8,8 @@ interface CsiNode extends KubeObject {
 }
 
 export const csiNodeKind = messageKind<CsiNode>(names.CSINode, {
-  description: 'Which drivers of CSI a node has.',
-  columns: [['Drivers', 'How many.', ({ spec }) => spec.drivers.length]],
+  description: 'A CSINode lists the CSI drivers installed on a node.',
+  columns: [['Drivers', 'The number of CSI drivers on the node.', ({ spec }) => spec.drivers.length]],
 });
 
 interface CsiDriver extends KubeObject {
@@ -24,18 +24,34 @@ interface CsiDriver extends KubeObject {
 }
 
 export const csiDriverKind = messageKind<CsiDriver>(names.CSIDriver, {
-  description: 'What a driver of CSI needs and can do.',
+  description: 'A CSIDriver describes the requirements and capabilities of a CSI driver.',
   columns: [
-    ['AttachRequired', 'Whether volumes are attached first.', ({ spec }) => spec.attachRequired],
-    ['PodInfoOnMount', 'Whether it wants to know the pod.', ({ spec }) => spec.podInfoOnMount],
-    ['StorageCapacity', 'Whether it says how much there is.', ({ spec }) => spec.storageCapacity],
+    [
+      'AttachRequired',
+      'Whether volumes must be attached before they are mounted.',
+      ({ spec }) => spec.attachRequired,
+    ],
+    [
+      'PodInfoOnMount',
+      'Whether the driver needs pod information when it mounts a volume.',
+      ({ spec }) => spec.podInfoOnMount,
+    ],
+    ['StorageCapacity', 'Whether the driver reports storage capacity.', ({ spec }) => spec.storageCapacity],
     [
       'TokenRequests',
-      'For whom it wants tokens.',
+      'The audiences of the service account tokens that the driver needs.',
       ({ spec: { tokenRequests } }) => tokenRequests?.map(({ audience }) => audience).join(',') ?? '<unset>',
     ],
-    ['RequiresRepublish', 'Whether it is called again and again.', ({ spec }) => spec.requiresRepublish],
-    ['Modes', 'How long volumes live.', ({ spec }) => spec.volumeLifecycleModes?.join(',') ?? '<none>'],
+    [
+      'RequiresRepublish',
+      'Whether mounted volumes must be republished periodically.',
+      ({ spec }) => spec.requiresRepublish,
+    ],
+    [
+      'Modes',
+      'The volume lifecycle modes that the driver supports.',
+      ({ spec }) => spec.volumeLifecycleModes?.join(',') ?? '<none>',
+    ],
   ],
   applyDefaults: ({ spec }) => {
     if (!spec.volumeLifecycleModes?.length) spec.volumeLifecycleModes = ['Persistent'];
@@ -48,23 +64,23 @@ interface VolumeAttachment extends KubeObject {
 }
 
 export const volumeAttachmentKind = messageKind<VolumeAttachment>(names.VolumeAttachment, {
-  description: 'That a volume is to be attached to a node, by a driver.',
+  description: 'A VolumeAttachment requests that a driver attach a volume to a node.',
   columns: [
-    ['Attacher', 'Which driver.', ({ spec }) => spec.attacher],
-    ['PV', 'Which volume.', ({ spec }) => spec.source.persistentVolumeName],
-    ['Node', 'Where.', ({ spec }) => spec.nodeName],
-    ['Attached', 'Whether it is.', ({ status }) => status.attached],
+    ['Attacher', 'The driver that attaches the volume.', ({ spec }) => spec.attacher],
+    ['PV', 'The PersistentVolume to attach.', ({ spec }) => spec.source.persistentVolumeName],
+    ['Node', 'The node to attach the volume to.', ({ spec }) => spec.nodeName],
+    ['Attached', 'Whether the volume is attached.', ({ status }) => status.attached],
   ],
 });
 
 export const csiStorageCapacityKind = messageKind(names.CSIStorageCapacity, {
-  description: 'How much a driver can still give, and where.',
+  description: 'The storage capacity that a CSI driver has available in a topology segment.',
 });
 
 export const volumeAttributesClassKind = messageKind<KubeObject & { driverName: string }>(
   names.VolumeAttributesClass,
   {
-    description: 'What volumes are like that a driver may change.',
-    columns: [['DriverName', 'Which driver.', ({ driverName }) => driverName]],
+    description: 'A set of mutable volume attributes, defined by a CSI driver.',
+    columns: [['DriverName', 'The name of the CSI driver.', ({ driverName }) => driverName]],
   },
 );

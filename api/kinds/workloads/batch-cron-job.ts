@@ -1,6 +1,6 @@
 /**
- * CronJob of batch/v1: makes Jobs of batch/v1 on a schedule. Its schedule is read as that of Gantry's own CronJob, and the
- * same controller looks after both (controllers/cron-job).
+ * CronJob (batch/v1): creates batch/v1 Jobs on a schedule. It shares its schedule syntax and its controller
+ * (controllers/cron-job) with Gantry's own CronJob.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject, ObjectMeta } from '../../meta/object-meta.ts';
@@ -46,11 +46,11 @@ export interface BatchCronJob extends KubeObject {
   };
 }
 
-const description = 'A Job of batch/v1 that is started whenever its schedule says so.';
+const description = 'A CronJob creates batch/v1 Jobs on a schedule.';
 
 const jobTemplateShape = closedObject(
   { metadata: withDefault(objectMetaShape, {}), spec: batchJobSpecShape },
-  { description: 'The template of every job.' },
+  { description: 'The template for the Jobs that the CronJob creates.' },
 );
 
 export const batchCronJobKind = defineKind<BatchCronJob>({
@@ -66,7 +66,7 @@ export const batchCronJobKind = defineKind<BatchCronJob>({
       }),
       status: withDefault(
         closedObject({
-          active: optional(list(objectReferenceShape, 'Jobs that have not ended.')),
+          active: optional(list(objectReferenceShape, 'The Jobs that have not finished.')),
           ...cronTimes,
         }),
         {},
@@ -97,6 +97,9 @@ export const batchCronJobKind = defineKind<BatchCronJob>({
 function templateCauses(spec: BatchJobSpec): Cause[] {
   const causes = batchSpecCauses(spec);
   if (spec.selector || spec.manualSelector)
-    causes.push({ field: 'spec.selector', message: 'is made by the server for each job' });
+    causes.push({
+      field: 'spec.selector',
+      message: 'may not be set; the server generates a selector for each Job',
+    });
   return causes.map(({ field, ...cause }) => ({ ...cause, field: `spec.jobTemplate.${field}` }));
 }

@@ -1,11 +1,11 @@
-/** A Job of batch/v1 as a CronJob makes it, but for its name. */
+/** Builds the batch/v1 Job that a CronJob creates, apart from its name. */
 import { ownerReference, timestamp } from '../../meta/object-meta.ts';
 import type { BatchCronJob } from './batch-cron-job.ts';
 import type { BatchJob } from './batch-job.ts';
 
 const scheduledAtAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 
-/** `scheduledMs`: the time on the schedule. */
+/** Builds the Job for the run scheduled at `scheduledMs`. */
 export function batchJobDraft(cronJob: BatchCronJob, scheduledMs: number) {
   const { jobTemplate, timeZone = 'UTC' } = cronJob.spec;
   const { labels = {}, annotations = {} } = jobTemplate.metadata;
@@ -20,7 +20,7 @@ export function batchJobDraft(cronJob: BatchCronJob, scheduledMs: number) {
   };
 }
 
-/** `2026-12-24T03:00:00+01:00`: the same moment, as the clocks of the time zone show it. */
+/** Formats a time with the UTC offset of the time zone, such as `2026-12-24T03:00:00+01:00`. */
 function localTime(epochMs: number, timeZone: string): string {
   const parts = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }).formatToParts(
     epochMs,

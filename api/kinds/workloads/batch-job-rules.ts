@@ -1,4 +1,4 @@
-/** What a Job of batch/v1 must fulfil, and what of it stays as it was written. */
+/** Validates a batch/v1 Job, including its immutable fields. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
@@ -16,11 +16,14 @@ export function batchJobCauses(job: BatchJob, old?: BatchJob): Cause[] {
   if (spec.manualSelector && spec.selector === undefined) causes.push(requiredValue('spec.selector'));
   else if (spec.manualSelector || old) causes.push(...selectorCauses(job, old));
   else if (spec.selector)
-    causes.push({ field: 'spec.selector', message: 'is made by the server, but with manualSelector: true' });
+    causes.push({
+      field: 'spec.selector',
+      message: 'may only be set if manualSelector is true; otherwise the server generates it',
+    });
   return old ? [...causes, ...changeCauses(job, old)] : causes;
 }
 
-/** Of a job, or of the template of one. */
+/** Validates the spec of a Job, or of a CronJob's job template. */
 export function batchSpecCauses(spec: BatchJobSpec): Cause[] {
   const causes = [...policyCauses(spec), ...templateCauses({ spec })];
   const { restartPolicy } = spec.template.spec;
@@ -48,7 +51,7 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
   const changed: string[] = fixedFields.filter((field) => !isDeepStrictEqual(spec[field], old[field]));
   const isElastic = spec.completionMode === 'Indexed' && spec.completions === spec.parallelism;
   if (spec.completions !== old.completions && !isElastic) changed.push('completions');
-  // Who queues jobs says where they may run, and lets them go on.
+  // A queueing controller may set the placement of a suspended Job that has not started, and then resume it.
   const isOpen = old.suspend === true && status.startTime === undefined;
   if (
     !isDeepStrictEqual(isOpen ? withoutPlace(spec) : spec.template, isOpen ? withoutPlace(old) : old.template)
@@ -57,7 +60,10 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
   return changed.map((field) => ({ field: `spec.${field}`, message: 'field is immutable' }));
 }
 
-/** Without what says where its pods may run, and what they are called. */
+/**
+ * Returns the pod template without its metadata and node placement fields, which may change before a
+ * suspended Job starts.
+ */
 function withoutPlace({ template }: BatchJobSpec): object {
   const {
     nodeSelector: _selector,

@@ -1,4 +1,4 @@
-/** The type of a Job of batch/v1, and the schema of what it says, of its own or in the template of a CronJob. */
+/** The type of a batch/v1 Job, and the schema of its spec, which CronJob templates share. */
 import type { Condition } from '../../meta/conditions.ts';
 import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -38,18 +38,24 @@ export interface BatchJob extends KubeObject {
 
 export const batchJobSpecShape = closedObject(
   {
-    parallelism: optional(count('How many pods may run at once. Default 1.')),
+    parallelism: optional(count('The maximum number of pods that run at once. Defaults to 1.')),
     completions: optional(
-      count('How many pods must succeed. Default 1, or with parallelism alone: see completionMode.'),
+      count(
+        'The number of pods that must succeed. Defaults to 1, unless parallelism is set; see completionMode.',
+      ),
     ),
     activeDeadlineSeconds: optional(count('Seconds the job may run before it is stopped and fails.')),
-    backoffLimit: optional(count('How many pods may fail before the job does. Default 6.')),
+    backoffLimit: optional(count('The number of pod failures allowed before the Job fails. Defaults to 6.')),
     ttlSecondsAfterFinished: optional(count('Seconds after which a finished job is deleted.')),
     ...policyFields,
-    suspend: optional(flag('If true, pods that run are stopped and no new ones are started.')),
+    suspend: optional(flag('If true, running pods are terminated and no new ones are started.')),
     selector: optional(selectorShape),
-    manualSelector: optional(flag('If true, selector and labels of the template are as they were written.')),
-    managedBy: optional(text('The controller that looks after the job, where it is not the usual one.')),
+    manualSelector: optional(
+      flag('If true, the server does not generate the selector and the template labels.'),
+    ),
+    managedBy: optional(
+      text('The external controller that manages the Job. If unset, the built-in controller does.'),
+    ),
     template: podTemplateShape,
   },
   { description: 'The desired state.' },

@@ -1,6 +1,6 @@
 /**
- * Job of batch/v1: pods that run to success. Its controller keeps a Gantry Job of type Batch in step with it
- * (controllers/batch-job). Its labels and its selector are made from its uid, as programs expect them.
+ * Job (batch/v1): runs pods to completion. Its controller (controllers/batch-job) keeps a Gantry Job of type
+ * Batch in sync with it. Its labels and selector are generated from its UID, as Kubernetes clients expect.
  */
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { usualBackoffLimit } from '../jobs/job-state.ts';
@@ -25,19 +25,21 @@ import { defaultPodTemplate } from './pod-template.ts';
 export type { BatchJob } from './batch-job-spec.ts';
 
 const uidLabel = 'batch.kubernetes.io/controller-uid';
-const description = 'Pods that run to success, as Kubernetes knows them.';
+const description = 'A Kubernetes Job, which runs pods until enough of them succeed.';
 
 const statusShape = closedObject({
-  active: optional(count('Pods that wait or run.')),
-  ready: optional(count('Pods that are ready.')),
-  terminating: optional(count('Pods that are told to end, and have not yet.')),
-  succeeded: optional(count('Pods that succeeded.')),
-  failed: optional(count('Pods that failed.')),
+  active: optional(count('The number of pending and running pods.')),
+  ready: optional(count('The number of ready pods.')),
+  terminating: optional(count('The number of terminating pods.')),
+  succeeded: optional(count('The number of pods that succeeded.')),
+  failed: optional(count('The number of pods that failed.')),
   completedIndexes: optional(text('Indexes that succeeded, as ranges such as 0-3,7.')),
-  failedIndexes: optional(text('Indexes that are given up, in the same form.')),
-  startTime: optional(time('When it began, or last went on.')),
-  completionTime: optional(time('When it was complete.')),
-  uncountedTerminatedPods: optional(kept('Always empty: pods are counted when they end.')),
+  failedIndexes: optional(text('Indexes that failed permanently, as ranges such as 0-3,7.')),
+  startTime: optional(time('When the Job started or was last resumed.')),
+  completionTime: optional(time('When the Job completed.')),
+  uncountedTerminatedPods: optional(
+    kept('Always empty, because pods are counted as soon as they terminate.'),
+  ),
   conditions: optional(conditionsShape),
 });
 
@@ -57,17 +59,17 @@ export const batchJobKind = defineKind<BatchJob>({
     {
       name: 'Completions',
       type: 'string',
-      description: 'Pods that succeeded, out of all.',
+      description: 'The number of succeeded pods, out of the required completions.',
       cell: completionsOf,
     },
-    { name: 'Duration', type: 'string', description: 'How long it ran.', cell: durationOf },
+    { name: 'Duration', type: 'string', description: 'How long the Job has run.', cell: durationOf },
     ageColumn,
     ...podColumnsOf<BatchJob>(),
   ],
   strategy: {
     applyDefaults: (job, old) => {
       defaultBatchJob(job.spec);
-      // Who writes the manifest once more does not know what was added to it.
+      // Restore the generated labels and selector, which a reapplied manifest lacks.
       if (old) identify(job, old.metadata.uid);
     },
     identify: (job) => identify(job, job.metadata.uid),
@@ -77,7 +79,7 @@ export const batchJobKind = defineKind<BatchJob>({
 
 function defaultBatchJob(spec: BatchJobSpec): void {
   defaultPodTemplate(spec.template);
-  // With parallelism alone, its pods share the work.
+  // If only parallelism is set, the Job is a work queue and completions stays unset.
   if (spec.parallelism === undefined) spec.completions ??= 1;
   spec.parallelism ??= 1;
   spec.completionMode ??= 'NonIndexed';
@@ -87,7 +89,10 @@ function defaultBatchJob(spec: BatchJobSpec): void {
   spec.podReplacementPolicy ??= spec.podFailurePolicy ? 'Failed' : 'TerminatingOrFailed';
 }
 
-/** Changes only the job itself: its parts may be those of a draft that is tried again under another name. */
+/**
+ * Adds the generated labels and selector. Replaces nested objects rather than mutating them, because the
+ * request may be retried under another generated name.
+ */
 function identify(job: BatchJob, uid = ''): void {
   const { metadata, spec } = job;
   const { template } = spec;

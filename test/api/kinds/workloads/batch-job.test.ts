@@ -42,7 +42,9 @@ describe('a Job is refused for', () => {
     [
       'a selector of its own',
       { selector: { matchLabels: { a: 'b' } } },
-      ['spec.selector: Invalid value: is made by the server, but with manualSelector: true'],
+      [
+        'spec.selector: Invalid value: may only be set if manualSelector is true; otherwise the server generates it',
+      ],
     ],
     ['no selector, if it has to have one', { manualSelector: true }, ['spec.selector: Required value']],
     [
