@@ -122,7 +122,7 @@ it('shows the events of a job, and none of something else with its name', async 
 it('shows the tasks of a framework', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/crawler', exact: true }).click();
-  await page.getByText('Disconnected · 0 tasks · for research').waitFor();
+  await page.getByText('Disconnected · 0 tasks · roles: research').waitFor();
   await page.getByRole('button', { name: 'crawler-17' }).waitFor();
   expect(errors).toEqual([]);
 });
