@@ -1,9 +1,9 @@
 /**
- * The contract of a runtime driver: the verbs the task runner speaks. `oci` (conmon and runc) and
- * `unconfined` (plain processes) pass one suite (test/e2e/nodeagent/drivers.test.ts).
+ * The interface between the task runner and the container runtime drivers. The drivers share one conformance
+ * suite (test/e2e/nodeagent/drivers.test.ts).
  *
- * Invariant: a container outlives the agent, and its exit code can be read afterwards. Every verb but
- * `create` and `start` may be repeated. An id (cid) is never used twice.
+ * Invariant: a container outlives the agent, and its exit code can be read later. Every method except
+ * `create` and `start` is safe to repeat. A container ID (cid) is never reused.
  */
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';
@@ -12,38 +12,44 @@ import type { ContainerSecurity } from '../task/container-security.ts';
 import type { ContainerLimits } from '../task/limits.ts';
 import type { Attachment, Command } from './command.ts';
 
-/** Everything a driver must know to make one container. */
+/** Everything that a driver needs to create one container. */
 export interface ContainerSpec {
-  /** Unique for ever, `^[a-z0-9][a-z0-9-]{0,62}$`. */
+  /** The container ID. It is never reused, and matches `^[a-z0-9][a-z0-9-]{0,62}$`. */
   cid: string;
-  /** Cgroup of the task, below which the container gets its own. */
+  /** The task's cgroup. The container's own cgroup is created below it. */
   cgroupPath: string;
   logPath: string;
   hostname: string;
   args: string[];
-  /** `NAME=value`. */
+  /** Environment variables, as `NAME=value`. */
   env: string[];
   workingDir: string;
   user: { uid: number; gid: number };
   root: ContainerRoot;
   readOnlyRoot: boolean;
-  /** Absent: the node's. */
+  /** If unset, the container uses the host network. */
   networkNamespace?: NetworkNamespace;
-  /** Its standard streams are a terminal. */
+  /** Whether to allocate a TTY for the standard streams. */
   terminal?: boolean;
-  /** Standard input is open, until the first writer is gone or for ever; absent: it is empty. */
+  /**
+   * Keeps stdin open until the first client detaches ('once') or indefinitely ('open'). If unset, stdin is
+   * empty.
+   */
   stdin?: 'once' | 'open';
-  /** A process of the node: the container sees what that one sees of other processes. Absent: only its own. */
+  /** The host PID of a process whose PID namespace the container joins. If unset, it gets its own. */
   processesOf?: number;
-  /** The containers of its task see each other's processes. They have users of their own as far as these are given here. */
+  /**
+   * Set if the task's containers share a PID namespace. `userRange` is their user namespace mapping, if they
+   * have one.
+   */
   sharedProcesses?: { userRange?: UserRange };
-  /** What it may; absent: as a container that asks for nothing. */
+  /** The container's privileges. Defaults to those of a container without a securityContext. */
   security?: ContainerSecurity;
-  /** Absent: its users are the node's. */
+  /** The ID range of the container's user namespace. If unset, it uses the host's user namespace. */
   userRange?: UserRange;
   mounts: BindMount[];
   limits: ContainerLimits;
-  /** What its devices need. */
+  /** The CDI container edits that the container's devices require. */
   deviceEdits?: ContainerEdits[];
 }
 
@@ -56,18 +62,21 @@ export interface BindMount {
 
 export interface NetworkNamespace {
   path: string;
-  /** Path of the user namespace it belongs to, which a container with users of its own joins; absent: the node's. */
+  /**
+   * The path of the user namespace that owns this network namespace, which user-namespaced containers join.
+   * Defaults to the host's.
+   */
   users?: string;
 }
 
-/** User and group ids 0 … 65535 of a container are `base` … on the node. */
+/** Maps a container's user and group IDs 0–65535 to host IDs starting at `base`. */
 export interface UserRange {
   base: number;
 }
 
 /**
- * `host`: the machine's own /usr, read-only. `image`: an unpacked root file system, never written to, and the paths that
- * are volumes of the image's own.
+ * A container's root file system. `host` mounts the machine's /usr read-only. `image` uses an unpacked image,
+ * which is never modified; `volumes` are the image's VOLUME paths.
  */
 export type ContainerRoot =
   | { from: 'host' }
@@ -77,21 +86,24 @@ export type ContainerState =
   | { status: 'created' }
   | { status: 'running'; pid: number }
   | { status: 'exited'; exitCode: number; oomKilled: boolean; finishedAtMs: number }
-  /** Nothing is known of it, and no process of it lives: never made, removed, or lost in a reboot. */
+  /** The container does not exist: it was never created, was deleted, or was lost in a reboot. */
   | { status: 'absent' };
 
-/** Why a container cannot be made or started; the task's, not the agent's, problem. */
+/**
+ * The reason that a container cannot be created or started. It is reported in the task's status and is not an
+ * agent error.
+ */
 export interface Refusal {
-  /** One CamelCase word, as in a container's state. */
+  /** A CamelCase reason, as shown in a container's status. */
   reason: string;
   message: string;
-  /** Trying again here is of no use: the task has failed. */
+  /** If true, retrying on this node cannot succeed, so the task fails. */
   isFinal?: boolean;
 }
 
 export const maxOutputBytes = 10 * 1024;
 
-/** A name without SIG, or a number: `TERM`, `37`. */
+/** A signal name without the SIG prefix, or a number: `TERM`, `37`. */
 export type Signal = string;
 
 export type DriverName = 'oci' | 'cri' | 'unconfined';
@@ -100,36 +112,42 @@ export type AttachWish = Pick<ExecRequest, 'stdin' | 'tty'>;
 
 export interface Runtime {
   readonly name: DriverName;
-  /** How a log file is emptied: the supervisor opens a new one, or it is copied and cut. */
+  /** How logs are rotated: the supervisor reopens the file, or the agent copies and truncates it. */
   readonly logRotation: 'reopen' | 'truncate';
-  /** `runc://1.1.5`. */
+  /** Returns the runtime name and version, such as `runc://1.1.5`. */
   version(): Promise<string>;
-  /** Prepares everything up to, not including, the first instruction of the task's process. */
+  /** Creates the container without running its command. */
   create(spec: ContainerSpec): Promise<Refusal | undefined>;
-  /** Runs a created container; gives the pid of its first process. */
+  /** Starts a created container and returns the PID of its main process. */
   start(cid: string): Promise<{ pid: number } | Refusal>;
   signal(cid: string, signal: Signal): Promise<void>;
-  /** Changes the limits of a running container. Resolves with why that cannot be, when it cannot. */
+  /** Changes the limits of a running container. Returns an error message if that fails. */
   update(cid: string, limits: ContainerLimits): Promise<string | undefined>;
   /**
-   * Runs a command inside a running container to its end, or kills it when `signal` aborts. Of its output the
-   * first 10 KB are kept. Never throws.
+   * Runs a command in a running container and waits for it, or kills it when `signal` aborts. Returns the
+   * first 10 KB of output. Never throws.
    */
   run(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome>;
-  /** Ends what still lives of it and removes every trace but its log. */
+  /** Kills the container if it is running, and removes everything except its log. */
   delete(cid: string): Promise<void>;
   state(cid: string): Promise<ContainerState>;
-  /** Where the files are that a container writes into its root, for measuring them; perhaps a link, perhaps nothing. */
+  /**
+   * Returns the path of the container's writable files, for measuring disk usage. The path may be a symlink
+   * or not exist.
+   */
   filesOf(cid: string): string;
-  /** Every container this driver has any trace of. */
+  /** Lists the IDs of all containers for which this driver has any state. */
   list(): Promise<string[]>;
-  /** Starts a command inside a running container for somebody who is there. Throws ApiError when none can be run. */
+  /** Starts an interactive command in a running container. Throws ApiError if it cannot be run. */
   exec(cid: string, request: ExecRequest): Promise<Command>;
-  /** Attaches to a running container; `stdin` only to one made with it, `tty` to those with a terminal. */
+  /** Attaches to a running container. `stdin` and `tty` require a container that was created with them. */
   attach(cid: string, wish: AttachWish): Promise<Attachment>;
-  /** After its log was renamed: go on in a new file. */
+  /** Makes the container write to a new log file after the old one was renamed. */
   reopenLog(cid: string): Promise<void>;
-  /** Calls `listener` soon after a container exits, perhaps more than once, perhaps for one long gone. */
+  /**
+   * Calls `listener` soon after a container exits. Calls may be repeated, even for containers that exited
+   * long ago.
+   */
   watchExits(listener: (cid: string) => void): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * The first process of a namespace that containers of one task share: it does nothing but take leave of orphans.
- * `programs`: where sh and sleep are.
+ * Returns the command for PID 1 of a task's shared PID namespace, which only reaps orphaned processes.
+ * `programs` is the directory that contains sh and sleep.
  */
 export function firstProcess(programs: string): string[] {
   return [`${programs}/sh`, '-c', `while :; do ${programs}/sleep 2147483647 & wait $!; done`];

@@ -1,9 +1,9 @@
 /**
- * The `unconfined` driver: plain processes, for machines where containers cannot be made (macOS, no
- * root). No limits, no isolation; the node says so. A small sh wrapper per task stays behind when the
- * agent dies and writes the exit file.
+ * The `unconfined` driver runs tasks as plain processes, on machines that cannot create containers (macOS, or
+ * no root). There are no limits and no isolation, which the node reports. A small sh wrapper per process
+ * outlives the agent and writes the exit file.
  *
- * Invariant: all processes of a container are in the process group of its wrapper.
+ * Invariant: all processes of a container are in its wrapper's process group.
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
@@ -48,8 +48,9 @@ const killPollMs = 5;
 const killLimitMs = 10_000;
 
 /**
- * Runs nothing before it is told to, when the agent knows it again. Lives through the signals sent to its group (a
- * handler, unlike SIG_IGN, is not inherited), to write the code.
+ * The wrapper script. It waits for a line on stdin, sent once the agent has recorded its PID. It traps
+ * signals to its process group so that it can write the exit code; unlike SIG_IGN, a handler is not
+ * inherited.
  */
 const wrapper =
   'read -r exit || exit; exec </dev/null; trap : HUP INT QUIT USR1 USR2 TERM; exit=$1; shift; "$@"; code=$?; echo $code > "$exit.part"; mv "$exit.part" "$exit"';
@@ -115,14 +116,14 @@ export class UnconfinedRuntime implements Runtime {
   async signal(cid: string, signal: Signal): Promise<void> {
     const identity = await this.#identity(cid);
     if (!identity || !isRunning(identity)) return;
-    // It is in a session of its own, and runc can pass no KILL on.
+    // A rootless container has its own session and runc cannot forward SIGKILL, so kill its process directly.
     if (signal === 'KILL') signalProcess(await pidIn(join(this.#directory(cid), 'pid')), signal);
     signalProcess(-identity.pid, signal);
-    // KILL takes the wrapper along, which then can write nothing.
+    // SIGKILL also kills the wrapper, so write the exit file here.
     if (signal === 'KILL') await this.#exits.write(cid, 137);
   }
 
-  /** There are none to change. */
+  /** Does nothing, because plain processes have no resource limits. */
   async update(): Promise<undefined> {
     return undefined;
   }
@@ -151,9 +152,10 @@ export class UnconfinedRuntime implements Runtime {
     const identity = await this.#identity(cid);
     await this.signal(cid, 'KILL');
     const untilMs = this.#clock.monotonicMs() + killLimitMs;
-    // The kernel takes a moment for it, longer on a busy machine.
+    // SIGKILL is asynchronous, so wait for the process to exit. That takes longer on a busy machine.
     while (identity && isRunning(identity)) {
-      if (this.#clock.monotonicMs() >= untilMs) throw new Error(`process ${identity.pid} cannot be killed`);
+      if (this.#clock.monotonicMs() >= untilMs)
+        throw new Error(`process ${identity.pid} is still running after SIGKILL`);
       await sleep(this.#clock, killPollMs);
     }
     await cleanUpRootless(this.#directory(cid));
@@ -163,7 +165,7 @@ export class UnconfinedRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = await this.#identity(cid);
-    // First: its wrapper writes down how it ended, and then ends itself.
+    // Check the process before the exit file, because the wrapper writes that file and then exits.
     const isAlive = identity && isRunning(identity);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: false };
@@ -181,7 +183,7 @@ export class UnconfinedRuntime implements Runtime {
     return [...new Set([...known, ...(await this.#exits.list())])];
   }
 
-  /** Beside the task's own process: in its directory, with its environment. */
+  /** Starts a command with the same working directory and environment as the task's process. */
   async exec(cid: string, request: ExecRequest): Promise<Command> {
     const spec = await this.#spec(cid);
     const isImage = spec.root.from === 'image';
@@ -190,12 +192,15 @@ export class UnconfinedRuntime implements Runtime {
     return ExecProcess.start(cid, request, { prepare, directory, clock: this.#clock });
   }
 
-  /** No process of its has an input or a terminal: there is the log. */
+  /**
+   * Returns an attachment without stdin or a terminal, which plain processes lack. Output is read from the
+   * log.
+   */
   async attach(): Promise<Attachment> {
     return { stdin: null, resize: async () => {}, leave: async () => {} };
   }
 
-  /** Never called: its logs are cut, not reopened. */
+  /** Never called: this driver's logs are truncated, not reopened. */
   async reopenLog(): Promise<void> {}
 
   watchExits(listener: (cid: string) => void): Promise<void> {
@@ -206,7 +211,10 @@ export class UnconfinedRuntime implements Runtime {
     return this.#exits.close();
   }
 
-  /** Of an image, its own files are looked at; what is mounted may have the command as well. */
+  /**
+   * Returns an error message if the command is not found on the host or in the image. A path under a mount is
+   * assumed to exist.
+   */
   async #commandProblem({ args, env, workingDir, root, mounts }: ContainerSpec): Promise<string | undefined> {
     const [command = ''] = args;
     const path = env.find((entry) => entry.startsWith('PATH='))?.slice(5) ?? '';
@@ -230,16 +238,21 @@ export class UnconfinedRuntime implements Runtime {
     return JSON.parse(await readFile(join(this.#directory(cid), 'spec.json'), 'utf8'));
   }
 
-  /** Apart from the bundles of other drivers: each `delete()` removes only what it knows how to end. */
+  /**
+   * Returns a container's directory. It is separate from other drivers' bundles, so that each driver deletes
+   * only containers that it can stop.
+   */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);
   }
 }
 
-/** With the command that runs it on the node. */
+/** A container spec as saved to disk, with the host command that runs it. */
 type WrittenSpec = ContainerSpec & { command: string[] };
 
-/** Where its command runs: a container brings its own. */
+/**
+ * Returns the host process's working directory and environment. For an image, runc sets the container's own.
+ */
 function placeOf({ root, env, workingDir }: ContainerSpec): { cwd: string; env: Record<string, string> } {
   return root.from === 'image'
     ? { cwd: '/', env: toolEnvironment }

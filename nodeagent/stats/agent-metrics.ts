@@ -1,4 +1,7 @@
-/** GET /metrics: how the agent itself is doing, with kubelet's names beside its own. Pure but for its own process. */
+/**
+ * Renders the agent's own Prometheus metrics (GET /metrics), including kubelet-compatible names. Has no side
+ * effects.
+ */
 
 import { joinMetrics, metric } from '../../lib/prometheus-text.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';

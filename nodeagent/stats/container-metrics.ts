@@ -1,6 +1,6 @@
 /**
- * GET /metrics/cadvisor: what containers use, with the names and labels of cAdvisor, which dashboards made for
- * Kubernetes ask for. `container=""` is a whole task, `id="/"` the node. Pure.
+ * Renders container usage metrics (GET /metrics/cadvisor) with cAdvisor's names and labels, so that
+ * Kubernetes dashboards work. `container=""` is a whole task, and `id="/"` is the node. Pure functions.
  */
 
 import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';

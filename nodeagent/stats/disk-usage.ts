@@ -1,4 +1,4 @@
-/** How much of the node's disk directories take, and how many files: one `du` for all of them. */
+/** Measures the disk space and inodes used by directories, passing all of them to `du` at once. */
 import { tryCommand } from '../command.ts';
 
 export interface DiskUsage {
@@ -7,9 +7,8 @@ export interface DiskUsage {
 }
 
 /**
- * By directory; those that are not there are left out. Other file systems mounted below one are not counted,
- * and a file that several of them hold is counted once: for the first of them. Takes as long as there are files: only
- * `signal` ends it early.
+ * Returns the usage of each directory that exists. Other mounted file systems are not counted, and a file in
+ * several of the directories counts only for the first. There is no timeout; abort `signal` to stop early.
  */
 export async function diskUsage(
   directories: readonly string[],

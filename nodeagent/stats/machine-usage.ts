@@ -1,8 +1,8 @@
-/** What the whole machine uses, from /proc; zeros where there is none. */
+/** Reads whole-machine resource usage from /proc. Reports zeros on systems without /proc. */
 import { readFile, statfs } from 'node:fs/promises';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 
-/** /proc/stat counts in hundredths of a second wherever Linux runs on what we support. */
+/** /proc/stat counts in ticks of 10 ms on all supported Linux platforms. */
 const nanosPerTick = 10_000_000;
 
 export interface FileSystemUsage {
@@ -26,15 +26,15 @@ export async function machineUsage(): Promise<GroupUsage> {
   };
 }
 
-/** Bytes that could be had without pushing out what is in use; undefined where nobody says. */
+/** Returns MemAvailable from /proc/meminfo in bytes, or undefined if the system does not report it. */
 export async function availableMemoryBytes(): Promise<number | undefined> {
   return (await memoryTable())['MemAvailable'];
 }
 
-/** The kernel's own bound on 64 bits. */
+/** The highest pid_max that a 64-bit Linux kernel allows. */
 const mostProcesses = 2 ** 22;
 
-/** How many processes and threads there may be. */
+/** Returns the maximum number of processes and threads (kernel.pid_max). */
 export async function maxProcesses(): Promise<number> {
   return Number((await read('/proc/sys/kernel/pid_max')).trim()) || mostProcesses;
 }
@@ -49,7 +49,10 @@ export async function fileSystemUsage(path: string): Promise<FileSystemUsage> {
   };
 }
 
-/** User, nice, system, irq, softirq, steal; not idle and waiting. Guests are part of user. */
+/**
+ * Sums the busy CPU ticks: user, nice, system, irq, softirq and steal. Guest time is already included in
+ * user.
+ */
 function busyTicks(stat: string): number {
   const fields = /^cpu +(.*)$/m.exec(stat)?.[1]?.split(' ').map(Number) ?? [];
   return [0, 1, 2, 5, 6, 7].reduce((sum, field) => sum + (fields[field] ?? 0), 0);

@@ -1,8 +1,11 @@
-/** What went through the network that a process is in, from /proc/PID/net/dev. */
+/** Reads the traffic counters of a process's network namespace from /proc/PID/net/dev. */
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 import { readIfThere } from '../cgroup/group-files.ts';
 
-/** These lead to what is on the machine itself, and what goes further is counted on its way out. */
+/**
+ * Loopback and virtual interfaces, which are skipped: their external traffic is counted on the outgoing
+ * interface.
+ */
 const inner = /^(?:lo|veth|bwp|ifb|gantry-|gtry-|docker|br-|virbr|cni)/;
 
 export function networkUsage(pid: number | 'self'): Pick<GroupUsage, 'networkBytes'> {
@@ -10,7 +13,7 @@ export function networkUsage(pid: number | 'self'): Pick<GroupUsage, 'networkByt
   return table === '' ? {} : { networkBytes: bytesThrough(table) };
 }
 
-/** In and out together: the first and the ninth number of an interface. */
+/** Sums received and transmitted bytes (columns 1 and 9 of /proc/net/dev) over the external interfaces. */
 export function bytesThrough(table: string): number {
   return table
     .split('\n')

@@ -1,8 +1,8 @@
 /**
- * What tasks use that are plain processes, which no control group counts. It answers as if there were groups: of all
- * tasks, below that one for each task, and below these one for each container.
+ * Measures the usage of tasks that run as plain processes, without cgroups. It emulates the cgroup hierarchy:
+ * a parent for all tasks, a group per task and a group per container.
  *
- * Invariant: CPU time never goes back, though processes and containers end.
+ * Invariant: CPU time never decreases, even when processes and containers exit.
  */
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
@@ -10,14 +10,17 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { type ProcessRow, processTable } from './process-table.ts';
 
 export interface PlainUsageOptions {
-  /** What stands for the group of all tasks. */
+  /** The path that represents the parent cgroup of all tasks. */
   parent: string;
   records: () => readonly TaskRecord[];
   table?: () => ProcessRow[];
   clock?: Clock;
 }
 
-/** All groups are asked about at once. */
+/**
+ * Queries this close together share one read of the process table, because the sampler queries all groups in
+ * a row.
+ */
 const sameLookMs = 500;
 const nothing: GroupUsage = {
   cpuNanos: 0,
@@ -32,7 +35,7 @@ const nothing: GroupUsage = {
 export class PlainUsage implements Pick<Cgroups, 'usage'> {
   readonly #options: Required<PlainUsageOptions>;
   #groups = new Map<string, GroupUsage>();
-  /** CPU time of containers when last looked at. */
+  /** Each container's CPU time at the previous sample. */
   #before = new Map<string, number>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -53,7 +56,7 @@ export class PlainUsage implements Pick<Cgroups, 'usage'> {
     const groups = new Map<string, GroupUsage>();
     const before = new Map<string, number>();
     const add = (path: string, { cpuNanos, memoryBytes, pids }: Counted): void => {
-      // What has ended has used its time all the same.
+      // Start from the group's previous total, so that the CPU time of exited processes is still counted.
       const known = groups.get(path) ?? { ...nothing, cpuNanos: this.#groups.get(path)?.cpuNanos ?? 0 };
       const bytes = known.memoryBytes + memoryBytes;
       const memory = { memoryBytes: bytes, workingSetBytes: bytes, rssBytes: bytes };
@@ -79,7 +82,7 @@ interface Counted {
   pids: number;
 }
 
-/** Its group, and whatever comes from those who are in it: a container's processes have groups of their own. */
+/** Returns the members of a process group and all their descendants, which may be in other process groups. */
 function familyOf(leader: number, rows: readonly ProcessRow[]): ProcessRow[] {
   const family = new Set(rows.filter(({ group }) => group === leader));
   const pids = new Set([...family].map(({ pid }) => pid));
@@ -95,7 +98,7 @@ function familyOf(leader: number, rows: readonly ProcessRow[]): ProcessRow[] {
 }
 
 function sumOf(rows: readonly ProcessRow[]): Counted {
-  // Who runs has used some, if less than the kernel's clock can tell: with nothing it would be taken for gone.
+  // Report at least 1 ns for a running process, because the sampler treats zero CPU time as a deleted group.
   const sum = { cpuNanos: rows.length > 0 ? 1 : 0, memoryBytes: 0, pids: rows.length };
   for (const { cpuNanos, memoryBytes } of rows) {
     sum.cpuNanos += cpuNanos;

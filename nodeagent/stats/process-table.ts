@@ -1,5 +1,5 @@
-/** The processes of the machine, as far as they are needed to tell what a group of them uses. */
-// Not execa: the call is synchronous, so execa could not be loaded on first use.
+/** Lists the machine's processes with their CPU and memory usage. */
+// Uses child_process because the call is synchronous, so execa could not be imported lazily.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';
@@ -9,18 +9,21 @@ import { toolEnvironment } from '../command.ts';
 export interface ProcessRow {
   pid: number;
   parent: number;
-  /** Pid of the leader of its process group. */
+  /** The process group ID. */
   group: number;
-  /** Its own, and that of its children that have ended. */
+  /** The CPU time of the process and of its exited children. */
   cpuNanos: number;
   memoryBytes: number;
 }
 
 const nanosPerSecond = 1e9;
-/** /proc counts in hundredths of a second wherever Linux runs on what we support. */
+/** /proc counts in ticks of 10 ms on all supported Linux platforms. */
 const nanosPerTick = nanosPerSecond / 100;
 
-/** Synchronous, as all reading of counters is. */
+/**
+ * Lists all processes, from /proc on Linux and from `ps` elsewhere. Synchronous, like all reads of usage
+ * counters.
+ */
 export function processTable(): ProcessRow[] {
   if (process.platform === 'linux')
     return readdirSync('/proc').flatMap((name) => (/^\d+$/.test(name) ? fromProc(name) : []));
@@ -28,7 +31,7 @@ export function processTable(): ProcessRow[] {
   return psRows(execFileSync('ps', ['-A', '-o', 'pid=,ppid=,pgid=,rss=,time='], { encoding: 'utf8', env }));
 }
 
-/** Nothing for one that is gone by now. */
+/** Reads one process from /proc. Returns an empty list if it has exited. */
 function fromProc(pid: string): ProcessRow[] {
   const stat = procStatSync(Number(pid));
   if (!stat) return [];
@@ -38,7 +41,7 @@ function fromProc(pid: string): ProcessRow[] {
   return [{ pid: Number(pid), parent, group, cpuNanos: cpuTicks * nanosPerTick, memoryBytes }];
 }
 
-/** macOS tells the time as `12:03.45`, hours and days in front where there are any. */
+/** Parses `ps` output. macOS prints CPU time as `12:03.45`, preceded by days and hours if there are any. */
 export function psRows(text: string): ProcessRow[] {
   return [...text.matchAll(/^ *(\d+) +(\d+) +(\d+) +(\d+) +([\d:.-]+)$/gm)].map(([, ...fields]) => {
     const [pid, parent, group, kilobytes] = fields.map(Number) as [number, number, number, number];

@@ -1,4 +1,7 @@
-/** GET /metrics/resource: kubelet's resource metrics as Prometheus text; a pod is a task. Pure. */
+/**
+ * Renders the kubelet's resource metrics (GET /metrics/resource) as Prometheus text, with tasks reported as
+ * pods. Pure functions.
+ */
 import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
 import type { NodeUsage, TaskUsage } from './usage-sampler.ts';
 import type { Measured } from './usage-window.ts';

@@ -1,4 +1,4 @@
-/** What the agent's server answers about usage: measures when the last numbers are old, and tells. */
+/** Serves the agent's usage endpoints, taking a new sample first if the last one is stale. */
 import { availableParallelism, totalmem } from 'node:os';
 import { containerMetrics } from './container-metrics.ts';
 import { fileSystemUsage, maxProcesses } from './machine-usage.ts';

@@ -1,4 +1,4 @@
-/** GET /stats/summary: what the node and its tasks use now, in kubelet's shape; a pod is a task. Pure. */
+/** Builds the kubelet-compatible GET /stats/summary response, with tasks reported as pods. Pure functions. */
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import type { FileSystemUsage } from './machine-usage.ts';

@@ -1,6 +1,6 @@
 /**
- * Whether a task's usage has changed so much that its status should tell: every report is a write for the
- * whole cluster, and a steady task needs none. Pure.
+ * Decides whether a task's usage has changed enough to update its status. Every update is a write to the API
+ * server, so a steady task should cause none. Pure functions.
  */
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -8,14 +8,20 @@ import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 type Usage = NonNullable<TaskStatus['usage']>;
 type Told = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
-/** A large change is told soon, a small one later; what is less than the floor is told never. */
+/**
+ * A 25% change is reported after one minute, and a 10% change after five. Changes below `floors` are never
+ * reported.
+ */
 const rules = [
   { afterMs: 60_000, share: 0.25 },
   { afterMs: 300_000, share: 0.1 },
 ];
 const floors: Record<string, number> = { cpu: 10, memory: 8 * 1024 ** 2 };
 
-/** `isLast`: the task has ended, and nothing more will be told of it. */
+/**
+ * Reports whether to write the new usage to the task's status. `isLast` means that the task has terminated
+ * and this is its final report.
+ */
 export function isWorthTelling(known: Usage | undefined, next: Usage, isLast = false): boolean {
   if (!known) return true;
   const ageMs = Date.parse(next.time) - Date.parse(known.time);

@@ -1,7 +1,6 @@
 /**
- * Measures what the node, its tasks and their containers use: cgroup counters every ten seconds, or when
- * somebody asks and the last ones are old; disk once a minute. Everything is kept in memory, in windows
- * of five minutes.
+ * Samples the resource usage of the node, its tasks and their containers. Cgroup counters are read every ten
+ * seconds, or on demand if stale; disk usage once a minute. Samples are held in memory for five minutes.
  *
  *   counters → UsageWindow → /stats/summary, metrics, task status.usage, eviction
  */
@@ -19,24 +18,29 @@ import { type Measured, quantities, UsageWindow } from './usage-window.ts';
 
 export interface UsageSamplerOptions {
   cgroups: Pick<Cgroups, 'usage'>;
-  /** `/gantry/<node>`: parent of the tasks' groups. */
+  /** The parent cgroup of all tasks: `/gantry/<node>`. */
   cgroupParent: string;
-  /** Other nodes run on this machine: what this one uses is what its tasks use. */
+  /** Whether other nodes share this machine. If so, the node's usage is the sum of its tasks' usage. */
   sharedMachine: boolean;
   records: () => readonly TaskRecord[];
   directoriesOf: (record: TaskRecord) => TaskDirectories;
-  /** Where a container's own files are. */
+  /** Returns the path of a container's writable files. */
   filesOf: (cid: string) => string;
   logger: Logger;
   clock?: Clock;
 }
 
-/** Everything a task has on disk, apart from its containers' own files. */
+/** A task's directories on disk, excluding its containers' writable layers. */
 export interface TaskDirectories {
-  /** Of its empty volumes on the disk, by name, and of its containers' logs, by container. */
+  /**
+   * The directories of disk-backed emptyDir volumes by volume name, and (`logs`) of logs by container name.
+   */
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;
-  /** May be around those: what is in them is not counted again. */
+  /**
+   * Other directories of the task. They may contain the volume and log directories, which are not counted
+   * twice.
+   */
   others: readonly string[];
 }
 
@@ -58,9 +62,9 @@ export interface ContainerUsage extends ContainerFiles {
 export interface TaskStorage {
   record: TaskRecord;
   containers: ContainerStorage[];
-  /** Volumes, logs and containers' own files. */
+  /** The total disk usage of the task's volumes, logs and writable layers. */
   disk?: DiskUsage;
-  /** Its empty volumes on the disk, by name. */
+  /** The usage of each disk-backed emptyDir volume, by name. */
   volumes: ReadonlyMap<string, DiskUsage>;
 }
 
@@ -71,14 +75,17 @@ export interface TaskUsage extends Omit<TaskStorage, 'containers'> {
 
 export interface NodeUsage {
   measured: Measured;
-  /** All tasks together. */
+  /** The combined usage of all tasks. */
   tasks: Measured;
 }
 
 const intervalMs = 10_000;
 const freshMs = 2000;
 const diskIntervalMs = 60_000;
-/** Less says nothing of the next minutes. */
+/**
+ * The minimum sampling window before usage is reported in a task's status. A shorter one would not be
+ * representative.
+ */
 const shortestStatusMs = 30_000;
 
 type Series = Map<string, UsageWindow>;
@@ -118,12 +125,12 @@ export class UsageSampler {
     return this;
   }
 
-  /** Called after every regular measurement. */
+  /** Sets the callback that runs after each periodic sample. */
   onSample(listener: () => void): void {
     this.#onSample = listener;
   }
 
-  /** Called after every regular measurement of the disk. */
+  /** Sets the callback that runs after each periodic disk measurement. */
   onDisk(listener: () => Promise<void>): void {
     this.#onDisk = listener;
   }
@@ -133,18 +140,18 @@ export class UsageSampler {
     await Promise.all([this.#loop.stop(), this.#diskLoop.stop()]);
   }
 
-  /** Measures now, unless that was done a moment ago. */
+  /** Takes a sample now, unless the last one is less than two seconds old. */
   async refresh(): Promise<void> {
     if (this.#clock.monotonicMs() - this.#sampledMs >= freshMs) await this.#sample();
   }
 
-  /** Undefined before the first measurement. */
+  /** Returns the node's latest usage, or undefined before the first sample. */
   node(): NodeUsage | undefined {
     const [measured, tasks] = [this.#node.latest, this.#allTasks.latest];
     return measured && tasks && { measured, tasks };
   }
 
-  /** Tasks that have been measured and have containers now. */
+  /** Returns the latest usage of tasks that have live containers and have been sampled. */
   tasks(): TaskUsage[] {
     return this.storage().flatMap(({ record, containers, ...storage }) => {
       const measured = this.#tasks.get(record.uid)?.latest;
@@ -152,7 +159,10 @@ export class UsageSampler {
     });
   }
 
-  /** What tasks that have containers now took of the disk when it was last measured, however young they are. */
+  /**
+   * Returns the last measured disk usage of tasks with live containers, including tasks with no CPU sample
+   * yet.
+   */
   storage(): TaskStorage[] {
     return this.#options
       .records()
@@ -166,7 +176,10 @@ export class UsageSampler {
       });
   }
 
-  /** What a task's status tells of its last minutes; undefined while too little is known. */
+  /**
+   * Returns the usage percentiles for a task's `status.usage`, or undefined if there are not enough samples
+   * yet.
+   */
   statusOf(uid: string): TaskStatus['usage'] {
     const quantiles = this.#tasks.get(uid)?.quantiles();
     if (!quantiles || quantiles.windowMs < shortestStatusMs) return undefined;
@@ -182,7 +195,10 @@ export class UsageSampler {
     };
   }
 
-  /** One alone uses what its task does. */
+  /**
+   * Returns per-container percentiles. They are omitted for a single container, whose usage equals the
+   * task's.
+   */
   #containersOfStatus(uid: string): Pick<NonNullable<TaskStatus['usage']>, 'containers'> {
     const all = this.#options.records().find((record) => record.uid === uid)?.containers ?? [];
     if (all.length < 2) return {};
@@ -195,7 +211,7 @@ export class UsageSampler {
     return { containers };
   }
 
-  /** Once at a time: who asks meanwhile waits for the same measurement. */
+  /** Measures disk usage now. Concurrent callers share one measurement. */
   measureDisk(): Promise<void> {
     const paths = this.#options.records().flatMap((record) => this.#pathsOf(record));
     this.#measuring ??= diskUsage(paths, this.#stopped.signal)
@@ -233,7 +249,8 @@ export class UsageSampler {
     const containers: Series = new Map();
     for (const record of records().filter(isLive)) {
       const group = `${cgroupParent}/${record.uid}`;
-      // All its containers have one interface, which is counted for the first.
+      // A task's containers share one network interface, so its traffic is attributed to the first running
+      // container.
       const first = record.containers.find(({ life }) => life.state === 'running');
       const network = networkOf(record, first);
       const own = { key: record.uid, group, beganAtMs: record.startedAtMs };
@@ -256,7 +273,7 @@ export class UsageSampler {
     network: Pick<GroupUsage, 'networkBytes'>,
   ): void {
     const usage = { ...this.#options.cgroups.usage(group), ...network };
-    // Nothing has run in it, or it is gone.
+    // Zero CPU time means that the cgroup has not been used yet or was deleted.
     if (usage.cpuNanos === 0) return;
     const ageMs = Math.max(0, this.#clock.now() - beganAtMs);
     const window = before.get(key) ?? new UsageWindow(this.#clock.monotonicMs() - ageMs);
@@ -295,7 +312,10 @@ export class UsageSampler {
     );
   }
 
-  /** What is counted by itself comes before what is around it. */
+  /**
+   * Returns the paths to measure. Nested directories come first, because `du` counts a file only for the
+   * first path containing it.
+   */
   #pathsOf(record: TaskRecord): string[] {
     const { filesOf, directoriesOf } = this.#options;
     const { volumes, logs, others } = directoriesOf(record);
@@ -304,7 +324,7 @@ export class UsageSampler {
   }
 }
 
-/** Of a task that shares its node's network nobody knows what is its own. */
+/** Returns a task's network usage. It cannot be measured for a task that uses the host network. */
 function networkOf(
   { task }: TaskRecord,
   first: TaskRecord['containers'][number] | undefined,

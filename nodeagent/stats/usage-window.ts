@@ -1,34 +1,37 @@
 /**
- * What one group has used lately: the last sample, the rate of cpu since the one before, and a bounded
- * window of both. Pure: samples in, numbers out.
+ * Tracks a cgroup's recent usage: the latest sample, the CPU rate since the previous sample, and a
+ * five-minute window for percentiles. Does no I/O.
  */
 import { formatBytes, formatMilliCpu, type ResourceList } from '../../api/meta/quantity.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 
-/** A reading of a group's counters. */
+/** One reading of a cgroup's counters. */
 export interface Sample {
   monotonicMs: number;
-  /** Wall time, for people. */
+  /** The wall-clock time of the sample, for display. */
   atMs: number;
   usage: GroupUsage;
 }
 
-/** The last sample, with the rate that led to it. */
+/** The latest sample, with the rates since the previous sample. */
 export interface Measured extends Sample {
-  /** Over `spanMs`; absent after a first sample without a beginning. */
+  /**
+   * The average CPU usage over `spanMs`, in millicores. Unset for a first sample if the start time is
+   * unknown.
+   */
   cpuMilli?: number;
   spanMs?: number;
-  /** Bytes a second. */
+  /** Disk and network throughput in bytes per second. */
   rates?: { disk?: number; network?: number };
 }
 
-/** What of the window is told. cpu in thousandths of a core, memory (working set) in bytes. */
+/** Usage percentiles over the window. CPU is in millicores, and memory (working set) in bytes. */
 export interface Quantiles {
   p50: Amounts;
   p95: Amounts;
   p99: Amounts;
   peak: Amounts;
-  /** How long the window is so far. */
+  /** The time span that the samples cover so far. */
   windowMs: number;
 }
 
@@ -37,7 +40,7 @@ export interface Amounts {
   memoryBytes: number;
 }
 
-/** As the API says them. */
+/** Formats CPU and memory amounts as API resource quantities. */
 export function quantities({ cpuMilli, memoryBytes }: Amounts): ResourceList {
   return { cpu: formatMilliCpu(cpuMilli), memory: formatBytes(memoryBytes) };
 }
@@ -47,14 +50,16 @@ interface Point extends Amounts {
 }
 
 const windowMs = 300_000;
-/** Rates over less than this say more of the clock than of the task. */
+/** The minimum interval between samples. Over shorter ones, timer noise dominates the rate. */
 const shortestSpanMs = 500;
 
 export class UsageWindow {
   readonly #points: Point[] = [];
   #latest: Measured | undefined;
 
-  /** `beganMs` (monotonic): when its cpu time was nothing, so that the first sample has a rate already. */
+  /**
+   * `beganMs` is the monotonic time at which the CPU counter was zero. It lets the first sample have a rate.
+   */
   constructor(beganMs?: number) {
     if (beganMs !== undefined) this.#latest = { monotonicMs: beganMs, atMs: 0, usage: nothing };
   }
@@ -77,12 +82,12 @@ export class UsageWindow {
     this.#points.splice(0, oldest);
   }
 
-  /** Undefined before the first sample. */
+  /** The latest sample, or undefined before the first one. */
   get latest(): Measured | undefined {
     return this.#latest?.usage === nothing ? undefined : this.#latest;
   }
 
-  /** Undefined while there is nothing to sum up. */
+  /** Returns the usage percentiles, or undefined if the window is empty. */
   quantiles(): Quantiles | undefined {
     const [first, last] = [this.#points[0], this.#points.at(-1)];
     if (!first || !last) return undefined;
@@ -115,7 +120,7 @@ function ratesOf(now: GroupUsage, before: GroupUsage, spanMs: number): NonNullab
   return { ...(disk === undefined ? {} : { disk }), ...(network === undefined ? {} : { network }) };
 }
 
-/** Nearest rank. */
+/** Returns a quantile by the nearest-rank method. */
 function quantile(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;
 }

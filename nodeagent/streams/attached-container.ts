@@ -1,10 +1,9 @@
 /**
- * A running container as a stream sees it: what it writes from now on is read from its log, or comes from the engine
- * that runs it; what comes in goes through its supervisor. Neither needs the agent that started it. A container that
- * was made for the one who attaches is shown from its first word on where the log tells, also when it said it before
- * he came.
+ * Adapts a running container to an attach stream. Output comes from the container's log or its CRI engine,
+ * and input goes through its supervisor, so attaching also works after an agent restart. With `fromStart`,
+ * earlier output is replayed from the log.
  *
- * Invariant: the container never waits for who is attached, and goes on when he leaves.
+ * Invariant: the container never blocks on an attached client, and keeps running when the client detaches.
  */
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
@@ -16,7 +15,7 @@ import type { Attachment, Command, ExecEnd } from '../runtime/command.ts';
 export interface AttachOptions {
   attachment: Attachment;
   log: LogSource;
-  /** Whether what it has written before is shown, too. */
+  /** Whether to also send the output that the container wrote before the client attached. */
   fromStart: boolean;
   clock: Clock;
 }
@@ -27,13 +26,15 @@ export class AttachedContainer implements Command {
   readonly stdin: Writable | null;
   readonly stdout: Readable;
   readonly stderr: Readable;
-  /** Resolves when the container is over; how it ended is its status, not the stream's. */
+  /**
+   * Resolves when the container exits. The container's exit code is in the task's status, not reported here.
+   */
   readonly exited: Promise<ExecEnd>;
   readonly #attachment: Attachment;
   readonly #fromLog = { stdout: new PassThrough(), stderr: new PassThrough() };
   readonly #left = new AbortController();
 
-  /** Nothing the container writes after this is called is missed. */
+  /** Attaches to the container. All output written after this call is delivered. */
   static async open(options: AttachOptions): Promise<AttachedContainer> {
     const { attachment, log } = options;
     if (attachment.output) return new AttachedContainer(options, undefined);
@@ -55,11 +56,11 @@ export class AttachedContainer implements Command {
   }
 
   async resize(size: TerminalSize): Promise<void> {
-    // The container may be over by now.
+    // Ignore errors: the container may have exited.
     await this.#attachment.resize(size).catch(() => {});
   }
 
-  /** Lets go of the container. */
+  /** Detaches from the container without stopping it. */
   async kill(): Promise<void> {
     this.#left.abort();
     this.stdout.destroy();
@@ -88,7 +89,7 @@ export class AttachedContainer implements Command {
   }
 }
 
-/** Resolves when there is room for more, or nobody to read it. */
+/** Writes bytes to a stream, and waits until the stream drains or closes. */
 function written(to: PassThrough, bytes: Buffer): Promise<void> {
   if (to.destroyed || to.write(bytes)) return Promise.resolve();
   return new Promise((resolve) => {

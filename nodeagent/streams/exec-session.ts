@@ -1,4 +1,6 @@
-/** Joins a stream and a running command: frames to standard input, output to frames, the end to a status. */
+/**
+ * Connects a WebSocket stream to a running command: forwards stdin and output, then sends the exit status.
+ */
 import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
@@ -12,13 +14,16 @@ import {
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Command } from '../runtime/command.ts';
 
-/** Which outputs the client wants to read. */
+/** The output streams that the client requested. */
 export interface WantedOutput {
   stdout: boolean;
   stderr: boolean;
 }
 
-/** Resolves when both the command and the stream are over; a client that goes away takes the command along. */
+/**
+ * Serves an exec session until both the command and the stream end. If the client disconnects, the command is
+ * killed.
+ */
 export async function serveExec(
   socket: ChannelSocket,
   command: Command,
@@ -54,7 +59,7 @@ async function sendOutput(
       for (let at = 0; at < chunk.length; at += chunkBytes)
         await socket.send(number, chunk.subarray(at, at + chunkBytes));
   } catch {
-    // Destroyed: the client is gone.
+    // The output stream was destroyed because the client disconnected.
   }
 }
 
@@ -63,7 +68,7 @@ function drained(output: Readable): undefined {
   return undefined;
 }
 
-/** Throws ApiError BadRequest for a frame no client of ours sends. */
+/** Forwards the client's frames to the command. Throws ApiError BadRequest for an invalid frame. */
 async function readInput(socket: ChannelSocket, command: Command): Promise<void> {
   for await (const frame of socket.frames()) await takeFrame(frame, command, socket.gone);
   command.stdin?.end();
@@ -85,11 +90,11 @@ async function takeFrame(
       if (payload[0] === channel.stdin) stdin?.end();
       return;
     default:
-      throw new ApiError('BadRequest', `a client sends nothing on channel ${number}`);
+      throw new ApiError('BadRequest', `unexpected frame from the client on channel ${number}`);
   }
 }
 
-/** Until it takes more, or never will. */
+/** Waits until the stream drains or closes, or the client disconnects. */
 export async function writable(stdin: Writable, gone: AbortSignal): Promise<void> {
   if (stdin.destroyed || stdin.writableEnded) return;
   const either = new AbortController();

@@ -1,4 +1,4 @@
-/** Joins a stream and a connection to a port of this node, on which its tasks listen. */
+/** Port forwarding: connects a WebSocket stream to a TCP port of a task on this node. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
@@ -8,7 +8,10 @@ import { writable } from './exec-session.ts';
 
 const portBytes = 2;
 
-/** Connects on the node's own loopback, or to a task's own address; throws ApiError ServiceUnavailable when nobody listens. */
+/**
+ * Connects to a port on the node's loopback or a task's IP address. Throws ApiError ServiceUnavailable if the
+ * connection fails.
+ */
 export async function connectPort(port: number, host = '127.0.0.1'): Promise<Socket> {
   const socket = connect({ host, port, allowHalfOpen: true });
   try {
@@ -17,14 +20,14 @@ export async function connectPort(port: number, host = '127.0.0.1'): Promise<Soc
   } catch (error) {
     throw new ApiError(
       'ServiceUnavailable',
-      `nothing answers on port ${port}: ${asApiError(error).message}`,
+      `failed to connect to port ${port}: ${asApiError(error).message}`,
       {},
       error,
     );
   }
 }
 
-/** Resolves when both sides are over. Either may end its half and go on reading. */
+/** Forwards data in both directions until both are closed. Supports half-closed connections. */
 export async function servePort(socket: ChannelSocket, target: Socket, port: number): Promise<void> {
   target.on('error', () => target.destroy());
   socket.gone.addEventListener('abort', () => target.destroy(), { once: true });
@@ -43,9 +46,9 @@ async function sendData(socket: ChannelSocket, target: Socket): Promise<void> {
     for await (const chunk of target as AsyncIterable<Buffer>) await socket.send(portChannel.data, chunk);
     await socket.closeChannel(portChannel.data);
   } catch {
-    // Broken by the task or by the client's going away.
+    // The task reset the connection, or the client disconnected.
   }
-  // v4 cannot say that one half is over: then all is.
+  // Protocol v4 does not support half-close, so close the whole stream.
   if (target.destroyed || !socket.protocol.startsWith('v5.')) socket.finish();
 }
 
@@ -57,7 +60,7 @@ async function readData(socket: ChannelSocket, target: Socket): Promise<void> {
         return;
       }
       if (number !== portChannel.data)
-        throw new ApiError('BadRequest', `a client sends nothing on channel ${number}`);
+        throw new ApiError('BadRequest', `unexpected frame from the client on channel ${number}`);
       if (!target.destroyed && !target.write(payload)) await writable(target, socket.gone);
     }
     target.destroy();

@@ -1,12 +1,12 @@
 /**
- * Streams to running tasks on the agent's own server, for the API server alone:
+ * The agent's exec, attach and port-forward endpoints, which only the API server may call:
  *
  *   GET /exec/{namespace}/{task}/{container}?uid=&command=…&stdin=&stdout=&stderr=&tty=
  *   GET /attach/{namespace}/{task}/{container}?uid=&stdin=&stdout=&stderr=&tty=
  *   GET /portforward/{namespace}/{task}?uid=&ports=
  *
- * Everything that can be refused is refused in HTTP, before the upgrade. Invariant: never more streams
- * than the limits; when the agent ends, or a client goes away, nothing of its commands is left.
+ * Requests are rejected with an HTTP error, before the WebSocket upgrade. Invariant: open streams never
+ * exceed the limits, and exec commands are killed when the client disconnects or the agent stops.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -47,10 +47,10 @@ export interface StreamLimits {
 
 const retryAfterSeconds = 1;
 
-/** What a stream does once it is open; made, or refused, before that. */
+/** A session that is set up before the WebSocket upgrade, so that failures can be returned as HTTP errors. */
 interface Prepared {
   serve(socket: ChannelSocket): Promise<void>;
-  /** The client went away before the stream was open. */
+  /** Cleans up if the client disconnects before the upgrade completes. */
   abandon(): void;
 }
 
@@ -64,13 +64,13 @@ export class StreamServer {
     this.#options = { clock: systemClock, ...options };
   }
 
-  /** Ends every stream, and with it its command. */
+  /** Closes all streams and kills their commands. */
   async close(): Promise<void> {
     for (const socket of this.#open.keys()) socket.destroy();
     await Promise.all(this.#serving);
   }
 
-  /** Takes over a socket whose request asks for an upgrade, from a caller who is trusted. Never throws. */
+  /** Handles an upgrade request from an already authorized caller. Never throws. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const serving = this.#accept(request, socket, head)
       .catch((error: unknown) => refuse(socket, error))
@@ -126,7 +126,10 @@ export class StreamServer {
     if (route === 'exec') return this.#prepareExec(runningCid(record, container), query);
     if (route === 'attach') return this.#prepareAttach(record, container, query);
     if (route === 'portforward') return preparePort(record, portOf(query));
-    throw new ApiError('NotFound', `a node agent has no streams at /${route}`);
+    throw new ApiError(
+      'NotFound',
+      `unknown node agent stream endpoint /${route}; expected /exec, /attach or /portforward`,
+    );
   }
 
   async #prepareExec(cid: string, query: URLSearchParams): Promise<Prepared> {
@@ -168,12 +171,12 @@ export class StreamServer {
   }
 }
 
-/** Who names the port of a container means where that listens. */
+/** Maps a requested container port to the port on which the task actually listens. */
 function taskPort({ task }: TaskRecord, port: number): number {
   return targetPortNumber(task.spec, { targetPort: port, protocol: 'TCP' }) ?? port;
 }
 
-/** The stream names the port as the client did. */
+/** Connects to the task's port. The stream still reports the port number that the client requested. */
 async function preparePort(record: TaskRecord, port: number): Promise<Prepared> {
   const target = await connectPort(taskPort(record, port), record.address);
   return { serve: (socket) => servePort(socket, target, port), abandon: () => void target.destroy() };

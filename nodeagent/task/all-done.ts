@@ -1,6 +1,9 @@
-/** Several jobs of one turn. */
+/** A helper for awaiting the concurrent steps of one task sync. */
 
-/** Waits for all, also when one fails: a turn must not go on in the background of the next. */
+/**
+ * Waits for all promises, then throws the first error. This keeps a failed sync from leaving work running
+ * into the next sync.
+ */
 export async function allDone(jobs: Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(jobs)) if (result.status === 'rejected') throw result.reason;
 }

@@ -1,18 +1,18 @@
 /**
- * A record tells by the wall clock until when something is waited for, because that outlives the agent. When somebody
- * sets that clock, these times move along: back-off and grace are as long as they were meant to be.
+ * Adjusts a task's deadlines when the system clock is changed. They are stored as wall-clock times so that
+ * they survive agent restarts, and must be shifted for backoffs and grace periods to keep their length.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { longestDelayMs } from './restart-policy.ts';
 import type { TaskRecord } from './task-record.ts';
 
-/** Less is drift, which nobody notices. */
+/** Smaller clock changes are treated as drift and ignored. */
 const leastJumpMs = 1000;
 
 export class ClockChanges {
   readonly #record: TaskRecord;
   readonly #clock: Clock;
-  /** How far the wall clock is ahead of the one that nobody can set; undefined before the first look. */
+  /** The offset of the wall clock from the monotonic clock. Undefined before the first check. */
   #aheadMs: number | undefined;
 
   constructor(record: TaskRecord, clock: Clock) {
@@ -20,7 +20,10 @@ export class ClockChanges {
     this.#clock = clock;
   }
 
-  /** To be called before the record's times are compared with the clock, and before new ones are added. */
+  /**
+   * Applies any clock change to the record. Call before comparing its times with the clock, and before
+   * storing new times.
+   */
   follow(): void {
     const nowMs = this.#clock.now();
     const aheadMs = Math.round(nowMs - this.#clock.monotonicMs());
@@ -31,7 +34,10 @@ export class ClockChanges {
   }
 }
 
-/** What was set while no agent ran is not known: then nothing is waited for longer than it can have been meant. */
+/**
+ * Shifts the record's times. Also caps them, because a clock change while the agent was down cannot be
+ * measured.
+ */
 function moveTimes({ stop, containers }: TaskRecord, byMs: number, nowMs: number): void {
   const past = (atMs: number): number => Math.min(atMs + byMs, nowMs);
   if (stop) stop.sinceMs = past(stop.sinceMs);

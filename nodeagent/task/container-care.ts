@@ -1,6 +1,7 @@
 /**
- * What a running container gets besides running: its postStart hook, its probes, new resources, a network that is
- * whole, and before its end its preStop hook. Part of the runner's turn: it changes the record only while `attend` or `prepareEnd` runs.
+ * Manages running containers: postStart and preStop hooks, probes, in-place resizes and the check of the
+ * task's network. It runs within the task runner's sync, and changes the record only during `attend` and
+ * `prepareEnd`.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -24,14 +25,14 @@ export interface ContainerCareOptions {
   runtime: Pick<Runtime, 'run' | 'update' | 'logRotation'>;
   node: NodeFacts;
   save: () => Promise<void>;
-  /** There is something to attend to. */
+  /** Requests another sync of the task. */
   wake: () => void;
   onEvent: (type: Happening['type'], reason: string, message: string) => void;
   clock: Clock;
   logger: Logger;
 }
 
-/** Kubernetes waits for ever; a hook that hangs would hold its container back unseen. */
+/** The postStart hook timeout. Kubernetes has none, but a hung hook would silently block its container. */
 const maxPostStartMs = 600_000;
 
 export class ContainerCare {
@@ -88,7 +89,7 @@ export class ContainerCare {
     await Promise.all([this.#probes.stop(), this.#hooks.stop(), this.#outputs.stop()]);
   }
 
-  /** Its postStart hook, until that is done. */
+  /** Runs the container's postStart hook, and stops the container if the hook fails. */
   async #begin(container: ContainerRecord): Promise<void> {
     const { life } = container;
     if (life.state !== 'running' || !life.isBeginning || stopOf(this.#record, container)) return;
@@ -105,7 +106,7 @@ export class ContainerCare {
     await this.#options.save();
   }
 
-  /** Its preStop hook, until that is done or the grace over. */
+  /** Runs the container's preStop hook until it finishes or the grace period expires. */
   async prepareEnd(container: ContainerRecord, untilMs: number): Promise<void> {
     const { life } = container;
     if (life.state !== 'running') return;
@@ -130,7 +131,7 @@ export class ContainerCare {
     if (ended.length > 0) await this.#options.save();
   }
 
-  /** Takes over what the probes have found out; a deadly failure is the container's end. */
+  /** Copies probe results into the record. A failed liveness or startup probe stops the container. */
   async #applyHealth(container: ContainerRecord): Promise<void> {
     const { life } = container;
     if (life.state !== 'running' || life.stop) return;

@@ -1,6 +1,6 @@
 /**
- * The end of a container: the signals that bring it about, and what is done about one that has ended. Part of the
- * runner's turn: it changes the record only while one of its methods runs.
+ * Stops containers and handles their exit. It runs within the task runner's sync, and changes the record only
+ * during its own method calls.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -32,25 +32,29 @@ export class ContainerEnd {
     this.#options = options;
   }
 
-  /** `TERM` stands for whatever asks this container to end. */
+  /** Sends a signal to the container. `TERM` means the container's configured stop signal. */
   async signal(container: ContainerRecord, signal: 'TERM' | 'KILL'): Promise<void> {
     const { runtime, node, clock, onEvent, save } = this.#options;
     const { life } = container;
     if (life.state !== 'running') return;
-    // Written down after it was sent: an agent that dies in between sends it again.
+    // The signal is recorded only after it is sent, so an agent that crashes in between sends it again.
     const { stopSignal = 'TERM' } = container;
-    // An executor that listens is asked by name: it ends its tasks first.
+    // A connected Mesos executor gets a shutdown message instead of a signal, so that it can stop its tasks
+    // first.
     const isAsked = signal === 'TERM' && (node.executors?.shutDown(this.#record.uid) ?? false);
     if (!isAsked) await runtime.signal(life.cid, signal === 'TERM' ? stopSignal : signal);
     if (life.signalledAtMs !== undefined) return;
     life.signalledAtMs = clock.now();
-    const grace = `with ${stopOf(this.#record, container)?.graceSeconds ?? 0} s of grace`;
+    const grace = `with a grace period of ${stopOf(this.#record, container)?.graceSeconds ?? 0} s`;
     const why = life.stop ? `: ${life.stop.message}` : '';
-    onEvent('Normal', 'Killing', `stopping container ${container.name}, ${grace}${why}`);
+    onEvent('Normal', 'Killing', `stopping container ${container.name} ${grace}${why}`);
     await save();
   }
 
-  /** It has ended: it is over, or waits for its restart. */
+  /**
+   * Handles a container's exit: marks it as terminated or schedules its restart, then removes it from the
+   * runtime.
+   */
   async settle(container: ContainerRecord, end: Termination): Promise<void> {
     const { node, clock, onEvent } = this.#options;
     const record = this.#record;
@@ -71,7 +75,7 @@ export class ContainerEnd {
     await this.remove(cid);
   }
 
-  /** It never ran, or waited for its restart, when the task was told to end. */
+  /** Marks a waiting container as terminated because its task is stopping. */
   async abandon(container: ContainerRecord): Promise<void> {
     const { clock, save } = this.#options;
     const termination = container.last ?? refused('', { reason: 'ContainerNotStarted' }, clock.now());
@@ -79,10 +83,10 @@ export class ContainerEnd {
     await save();
   }
 
-  /** What is left of a container that the record names no more. */
+  /** Removes a container that the task's record no longer references, with its mounts and files. */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // A disk too full for the record may be full of what the container wrote: that goes in any case.
+    // `save` does not throw, so the container is deleted even if its own files have filled the disk.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

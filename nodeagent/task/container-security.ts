@@ -1,23 +1,29 @@
-/** What a container may, decided from its own words, its task's and the node's. Pure. */
+/** Computes a container's privileges from its own and its task's securityContext. Pure functions. */
 import { allCapabilities, capabilityName, capabilityNames } from '../../api/kinds/tasks/linux-names.ts';
 import type { SeccompChoice } from '../../api/kinds/tasks/security-context.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 
 export interface ContainerSecurity {
-  /** With the prefix CAP_. */
+  /** The container's capabilities, with the CAP_ prefix. */
   capabilities: string[];
   noNewPrivileges: boolean;
-  /** Everything the node has: devices, /proc and /sys as they are, no filter. */
+  /**
+   * Whether the container is privileged: it gets the host's devices, unmasked /proc and /sys, and no seccomp
+   * filter.
+   */
   privileged: boolean;
-  /** Parts of /proc and /sys are hidden or read-only. */
+  /** Whether sensitive parts of /proc and /sys are hidden or read-only. */
   masked: boolean;
   seccomp: SeccompChoice;
-  /** Groups of the process beside its first. */
+  /** The supplementary group IDs. */
   groups: number[];
 }
 
-/** Short on purpose: no devices, chroot or audit records, and raw sockets only in a network of one's own. */
+/**
+ * Deliberately fewer than Docker's defaults: no MKNOD, SYS_CHROOT or AUDIT_WRITE, and NET_RAW only without
+ * the host network.
+ */
 const defaultCapabilities: readonly string[] = [
   'CHOWN',
   'DAC_OVERRIDE',
@@ -36,7 +42,7 @@ export function containerSecurity(
 ): ContainerSecurity {
   const { securityContext: common = {} } = spec;
   const privileged = own.privileged ?? false;
-  // For ping, whose simpler versions know no other way.
+  // NET_RAW is for simple ping implementations, which require raw sockets.
   const usual = spec.hostNetwork === false ? [...defaultCapabilities, 'NET_RAW'] : defaultCapabilities;
   const { fsGroup, supplementalGroups = [] } = common;
   return {
@@ -53,7 +59,9 @@ export function containerSecurity(
   };
 }
 
-/** What is dropped and added is dropped from the default, then added: `drop: [ALL], add: [CHOWN]` is one. */
+/**
+ * Applies `drop` to the default capabilities, then `add`. So `drop: [ALL], add: [CHOWN]` leaves only CHOWN.
+ */
 function chosenCapabilities(
   { add = [], drop = [] }: { add?: string[]; drop?: string[] },
   usual: readonly string[],

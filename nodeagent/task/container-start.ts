@@ -1,9 +1,9 @@
 /**
- * The start of a container: the hooks, its record, the runtime. Part of the runner's turn: it changes the record only while
- * one of its methods runs.
+ * Starts a container: runs the preparation hooks, updates the task's record and calls the runtime. It runs
+ * within the task runner's sync, and changes the record only during its own method calls.
  *
- * Invariant: a container's id is on disk before the container is made, so that an agent killed at any point finds
- * everything again.
+ * Invariant: a container's ID is saved to disk before the container is created, so a restarted agent always
+ * finds it.
  */
 import { stopSignal } from '../../api/kinds/tasks/linux-names.ts';
 import type { Happening } from '../../client/event-recorder.ts';
@@ -34,7 +34,7 @@ export interface ContainerStartOptions {
   tasks: () => readonly TaskRecord[];
   file: RecordWriter;
   end: Pick<ContainerEnd, 'settle' | 'remove'>;
-  /** Ends the whole task. */
+  /** Stops the whole task. */
   stop: (graceSeconds: number) => void;
   wake: () => void;
   onEvent: (type: Happening['type'], reason: string, message: string) => void;
@@ -43,7 +43,7 @@ export interface ContainerStartOptions {
 
 const notWanted: Postponement = {
   reason: 'ContainerCreating',
-  message: 'its task ends before it has started',
+  message: 'the task was stopped before this container started',
   retryAtMs: 0,
 };
 
@@ -56,9 +56,9 @@ export class ContainerStart {
     this.#options = options;
   }
 
-  /** One that is not wanted any more is not started, however far it has come. */
+  /** Starts a container. Aborts at any stage if the task is stopped in the meantime. */
   async start(container: ContainerRecord): Promise<void> {
-    // The task may have been told to end while this waited for its turn.
+    // The task may have been stopped while this start was queued.
     if (isEnding(this.#record, container)) return;
     const cid = containerId(this.#record, container);
     const start = this.#newStart(container, cid);
@@ -85,14 +85,17 @@ export class ContainerStart {
     await limit();
     const started = await runtime.start(cid);
     if (!('pid' in started)) return this.#cannotRun(container, cid, started);
-    // Some engines make the group of a container only now.
+    // Apply the disk limit again, because some engines create the container's cgroup only at start.
     const unlimited = await limit();
     if (unlimited !== undefined) onEvent('Warning', 'DiskNotLimited', unlimited);
     await this.setRunning(container, cid, started.pid, start.imageID);
     this.#options.onEvent('Normal', 'Started', `started container ${container.name}`);
   }
 
-  /** Writes the container's id down, and tells nobody: in a moment there is more to tell. */
+  /**
+   * Saves the new container ID to disk. Does not trigger a status update, because another change follows
+   * immediately.
+   */
   async #enter(
     container: ContainerRecord,
     cid: string,
@@ -111,18 +114,27 @@ export class ContainerStart {
       return undefined;
     } catch (error) {
       Object.assign(container, before);
-      return { reason: 'CreateContainerError', message: `no record can be kept of it: ${messageOf(error)}` };
+      return {
+        reason: 'CreateContainerError',
+        message: `failed to save the task's state on the node: ${messageOf(error)}`,
+      };
     }
   }
 
-  /** It was made by half: nothing of it has run, so it is made anew, and counts once. */
+  /**
+   * Removes a partially created container and schedules another attempt. It never ran, so it does not count
+   * as a restart.
+   */
   async unmake(container: ContainerRecord, cid: string, why: Postponement): Promise<void> {
     if (container.last) container.restartCount--;
     await this.#postpone(container, why);
     await this.#options.end.remove(cid);
   }
 
-  /** The lease of the node may have run out while the container was being made. */
+  /**
+   * Reports whether the task may no longer start because the node's lease expired, for example during
+   * container creation.
+   */
   #isTooLate(): boolean {
     const { isClaimed, fenced } = this.#record;
     return fenced !== undefined || (isClaimed === true && (this.#options.node.fence?.hasPassed() ?? true));
@@ -153,7 +165,10 @@ export class ContainerStart {
     this.#options.wake();
   }
 
-  /** Something on the node is missing or taken; the container was not even made. */
+  /**
+   * Schedules another attempt for a container that could not be created because something on the node is
+   * missing or in use.
+   */
   async #postpone(container: ContainerRecord, postponement: Postponement): Promise<void> {
     const { reason } = postponement;
     const message = this.#words(postponement);
@@ -167,7 +182,9 @@ export class ContainerStart {
     await this.#options.file.save();
   }
 
-  /** The node cannot give the task what it was promised: all of it ends, and its job may try elsewhere. */
+  /**
+   * Fails the task because the node cannot provide what it needs, so that its job can retry on another node.
+   */
   async #fail(container: ContainerRecord, refusal: Refusal): Promise<void> {
     this.#options.onEvent('Warning', refusal.reason, refusal.message);
     const termination = refused(container.last?.cid ?? '', refusal, this.#options.clock.now());
@@ -189,7 +206,10 @@ export class ContainerStart {
     return problemWords(message, this.#options.node.ownDirectories ?? []);
   }
 
-  /** It runs: told by the runtime, or found out by an agent whose predecessor died before it could write that down. */
+  /**
+   * Records that the container is running. Also called during recovery, if the previous agent process died
+   * before recording it.
+   */
   async setRunning(container: ContainerRecord, cid: string, pid: number, imageID?: string): Promise<void> {
     const startedAtMs = this.#options.clock.now();
     const spec = containerSpec(this.#record, container);

@@ -1,16 +1,16 @@
-/** What becomes of a container that has ended: it is over, or waits to be started again. Pure. */
+/** Decides whether a container that has exited is restarted or stays terminated. Pure functions. */
 import { decideRestart, restartPolicyOf } from './restart-policy.ts';
 import { isEnding } from './task-order.ts';
 import type { ContainerLife, ContainerRecord, TaskRecord, Termination } from './task-record.ts';
 
 export interface End {
-  /** What of the container's record is new. */
+  /** The fields to update in the container's record. */
   changes: { life: ContainerLife; last?: Termination; failures?: number };
-  /** To be told as events. */
+  /** The warning events to emit. */
   warnings: { reason: string; message: string }[];
 }
 
-/** `lastWords`: what the container left as its termination message. */
+/** Decides what follows a container's exit. `lastWords` is the container's termination message. */
 export function decideEnd(
   record: TaskRecord,
   container: ContainerRecord,
@@ -30,7 +30,8 @@ export function decideEnd(
   const warn = (reason: string, message: string): void => void warnings.push({ reason, message });
   if (end.reason === 'OOMKilled')
     warn('OOMKilled', `container ${container.name} used more memory than its limit`);
-  // Ended by the agent, because a probe failed for instance: that was no success, whatever the container says.
+  // A container that the agent stopped, for example after a failed probe, counts as failed even if it exits
+  // with code 0.
   const outcome = { ...termination, exitCode: end.exitCode || (stop ? 1 : 0) };
   const verdict = isEnding(record, container)
     ? { restart: false as const }
@@ -46,11 +47,11 @@ export function decideEnd(
   return { changes: { life, last: termination, failures }, warnings };
 }
 
-/** Why it does not run until it is started again. */
+/** Returns the waiting reason and message for a container that is about to be restarted. */
 function pauseAfter({ reason, message, exitCode }: Termination, delayMs: number, name: string) {
-  if (delayMs === 0) return { reason, message: message ?? `ended with exit code ${exitCode}, starts again` };
+  if (delayMs === 0) return { reason, message: message ?? `exited with code ${exitCode}; restarting` };
   const backOff = `back-off ${delayMs / 1000} s restarting failed container ${name}`;
-  // One that could not even begin has no log that says why.
+  // A container that failed to start has no log, so include the error in the message.
   const why = reason === 'ContainerCannotRun' && message ? `: ${message}` : '';
   return { reason: 'CrashLoopBackOff', message: `${backOff}${why}` };
 }

@@ -1,4 +1,7 @@
-/** What to do next for one task. Pure: the record and the time in, steps out; the runner acts. */
+/**
+ * Decides the next steps for a task from its record and the current time. Has no side effects; the task
+ * runner executes the steps.
+ */
 
 import { mayStart, mayStop, stopOf } from './task-order.ts';
 import {
@@ -12,24 +15,27 @@ import {
 
 export type Step =
   | { do: 'start'; container: ContainerRecord }
-  /** A container not started yet will not be: its task is to end. */
+  /** Mark a waiting container as terminated, because its task is stopping. */
   | { do: 'abandon'; container: ContainerRecord }
-  /** The preStop hook; the stop signal comes after it. */
+  /** Run the preStop hook, which precedes the stop signal. */
   | { do: 'prepare'; container: ContainerRecord; cid: string; untilMs: number }
   | { do: 'signal'; container: ContainerRecord; cid: string; signal: 'TERM' | 'KILL' }
-  /** No container is left: remove what the task still has on the node. */
+  /** All containers have terminated: remove the task's remaining resources from the node. */
   | { do: 'clean' };
 
 export interface Plan {
   steps: Step[];
-  /** When to decide again though nothing happened. */
+  /** When to sync the task again if no event triggers a sync earlier. */
   nextAtMs?: number;
 }
 
 const nothing: Plan = { steps: [] };
-/** A process that cannot be interrupted is killed again this often. */
+/** The interval at which SIGKILL is repeated for a process in uninterruptible sleep. */
 const killAgainMs = 1000;
-/** Who gets TERM at the end of its grace, after a long preStop hook, still has so long to heed it, as with kubelet. */
+/**
+ * The minimum time between SIGTERM and SIGKILL when a preStop hook has used up the grace period, as in the
+ * kubelet.
+ */
 const shortestWarningMs = 2000;
 
 export function decideTask(record: TaskRecord, nowMs: number): Plan {

@@ -1,25 +1,26 @@
 /**
- * Another image for a container of a task that is here already (`kubectl set image pod/…`): one that runs is ended and
- * started again with it, whatever its restart policy; one that waits is tried at once. Changes the record.
+ * Handles an image change on an existing task (`kubectl set image pod/…`). A running container is restarted
+ * with the new image regardless of its restart policy, and a waiting one is retried immediately. These
+ * functions modify the record.
  */
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
-/** Of a container that runs. Whether it is to end now. */
+/** Marks a running container for restart if its image has changed, and reports whether it did. */
 export function endForNewImage(record: TaskRecord, container: ContainerRecord, nowMs: number): boolean {
   const { life } = container;
   const { image } = containerSpec(record, container);
   if (life.state !== 'running' || life.stop || image === undefined) return false;
-  // An agent before this one did not write it down.
+  // Older agent versions did not record the image.
   life.image ??= image;
   if (life.image === image) return false;
   const { terminationGracePeriodSeconds: graceSeconds } = record.task.spec;
-  const message = `its image is ${image} from now on`;
+  const message = `its image was changed to ${image}`;
   life.stop = { sinceMs: nowMs, graceSeconds, message, isInterruption: true, isReplacement: true };
   return true;
 }
 
-/** `before`: the spec until now. */
+/** Resets the backoff of waiting containers whose image differs from that in the previous spec, `before`. */
 export function retryWithNewImages(record: TaskRecord, before: TaskSpec): void {
   for (const container of record.containers) {
     const { life } = container;

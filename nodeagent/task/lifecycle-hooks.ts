@@ -1,9 +1,9 @@
 /**
- * The lifecycle hooks under way in one task. They run beside the runner's turns, which must not wait for
- * them; the runner looks for their outcomes when it is woken.
+ * Runs a task's lifecycle hooks in the background, so that they do not block the task runner. The runner is
+ * woken to collect each result.
  *
- * Invariant: a hook is begun once per container and agent; a new agent begins those again whose end it does
- * not know of.
+ * Invariant: an agent process runs each hook once per container. A restarted agent reruns hooks whose result
+ * was not recorded.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -16,7 +16,7 @@ export interface LifecycleHooksOptions {
   runtime: Pick<Runtime, 'run'>;
   place: () => TaskPlace;
   wordsOf: WordsOf;
-  /** An outcome is there. */
+  /** Called when a hook finishes. */
   onEnd: () => void;
   clock: Clock;
 }
@@ -29,14 +29,14 @@ interface HookRun {
 
 export class LifecycleHooks {
   readonly #options: LifecycleHooksOptions;
-  /** By `<container id> <hook>`. */
+  /** The started hooks, keyed by `<container id> <hook>`. */
   readonly #runs = new Map<string, HookRun>();
 
   constructor(options: LifecycleHooksOptions) {
     this.#options = options;
   }
 
-  /** Begins the hook if it has not been begun; gives its outcome when it is over. */
+  /** Starts the hook if it has not been started. Returns its outcome, or undefined while it is running. */
   run(name: HookName, cid: string, { container, timeoutMs }: { container: Container; timeoutMs: number }) {
     const key = `${cid} ${name}`;
     const known = this.#runs.get(key);
@@ -56,7 +56,7 @@ export class LifecycleHooks {
     return undefined;
   }
 
-  /** Gives up the hooks of containers that are no more. */
+  /** Cancels the hooks of all containers except these. */
   keepOnly(cids: ReadonlySet<string>): void {
     for (const [key, { abort }] of this.#runs) {
       if (cids.has(key.slice(0, key.indexOf(' ')))) continue;

@@ -1,4 +1,4 @@
-/** What a container may use, in the kernel's units. Pure: resources of the API in, numbers out. */
+/** Converts API resource requests and limits to cgroup settings. Pure functions. */
 
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type QosClass, qosClass } from '../../api/kinds/tasks/task-qos.ts';
@@ -8,27 +8,30 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 export { qosClass };
 
 export interface ContainerLimits {
-  /** Absent: as much as there is. */
+  /** The CPU limit in millicores. If unset, CPU is unlimited. */
   cpuMilli?: number;
-  /** Weight against others, cgroup v1's scale: 1024 is one core. */
+  /** The relative CPU weight, in cgroup v1 shares: 1024 is one core. */
   cpuShares: number;
-  /** Absent: no limit. Swap is never allowed on top. */
+  /** The memory limit. If unset, memory is unlimited. No swap is allowed on top of the limit. */
   memoryBytes?: number;
-  /** There is always one: a fork bomb must not take the node. */
+  /** The process limit. It is always set, so that a fork bomb cannot take down the node. */
   pids: number;
-  /** Cores it runs on, as in cpuset.cpus; absent: any. */
+  /** The CPUs that the container may run on, in cpuset.cpus format. If unset, it may use all of them. */
   cpus?: string;
-  /** -997 (last to die) to 1000 (first). */
+  /** The OOM score adjustment, from -997 (killed last) to 1000 (killed first). */
   oomScoreAdj: number;
 }
 
 const defaultPids = 1024;
 export const cpuPeriodMicros = 100_000;
 const minShares = 2;
-/** The kernel takes no quota below a millisecond. */
+/** The kernel's minimum CFS quota is one millisecond. */
 const minQuotaMicros = 1000;
 
-/** `qos` is the task's; a container looked at alone has its own. */
+/**
+ * Computes a container's limits. `qos` is the task's QoS class, and defaults to the class of this container
+ * alone.
+ */
 export function containerLimits(
   container: Container,
   nodeMemoryBytes: number,
@@ -47,16 +50,22 @@ export function containerLimits(
 }
 
 export interface GroupLimits extends Omit<ContainerLimits, 'oomScoreAdj' | 'cpus'> {
-  /** It runs only on what all others leave. */
+  /** Whether the task runs at idle priority, using only CPU time that other tasks leave unused. */
   isIdle?: true;
 }
 
-/** Who dies first when memory runs out: tasks on what others reserve are like those that asked for nothing. */
+/**
+ * Returns the QoS class that determines OOM kill order. Tasks running on reclaimed (overcommitted) resources
+ * count as BestEffort.
+ */
 export function memoryClaim(spec: TaskSpec): QosClass {
   return spec.lent ? 'BestEffort' : qosClass(spec);
 }
 
-/** The whole task: what runs side by side, or one init container beside the sidecars, whichever is more. */
+/**
+ * Computes the task cgroup's limits: the larger of the main containers plus sidecars, and any one init
+ * container plus sidecars.
+ */
 export function wholeTaskLimits(
   { containers, initContainers = [], lent }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
   nodeMemoryBytes: number,
@@ -84,7 +93,7 @@ function largerLimits(one: GroupLimits, other: GroupLimits): GroupLimits {
   };
 }
 
-/** All containers of a task together: a limit only where every one of them has it. */
+/** Sums the limits of containers. The sum has a CPU or memory limit only if every container has one. */
 export function taskLimits(parts: readonly ContainerLimits[]): GroupLimits {
   const sum = (values: (number | undefined)[]): number | undefined =>
     values.every((value) => value !== undefined)
@@ -108,7 +117,10 @@ export function cpuQuotaMicros(cpuMilli: number): number {
   return Math.max(minQuotaMicros, Math.floor((cpuMilli * cpuPeriodMicros) / 1000));
 }
 
-/** kubelet's rule: guaranteed tasks die last, those that asked for nothing first, others by their share. */
+/**
+ * Follows the kubelet: Guaranteed tasks are killed last, BestEffort first, and Burstable ones by their share
+ * of the node's memory.
+ */
 function oomScoreAdj(qos: QosClass, memoryRequest: number, nodeMemoryBytes: number): number {
   if (qos === 'BestEffort') return 1000;
   if (qos === 'Guaranteed') return -997;

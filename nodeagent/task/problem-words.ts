@@ -1,17 +1,21 @@
 /**
- * What the system and its tools say of a start that failed, in words for who wrote the task: without the tools' names, and without
- * places of the agent's own, which nobody else can do anything about. Pure.
+ * Rewrites container start errors from the runtime and the OS for the task's author. Removes tool names and
+ * the agent's internal paths, which users cannot act on. Pure functions.
  */
 
-/** `directories`: the agent's own. */
+/**
+ * Returns a user-facing version of a start error. Paths under `directories`, the agent's own directories, are
+ * hidden.
+ */
 export function problemWords(said: string, directories: readonly string[]): string {
   const message = said
-    // Every runtime and shim on the way adds its word: the last one knows.
+    // Each runtime and shim adds a prefix to the error. Keep only the innermost message.
     .replace(/^.*unable to start container process: (?:error during container init: )?/s, '')
     .replace(/^(?:runc|crun) create failed: /, '')
     .replace(/^error mounting "[^"]*" to rootfs at "([^"]*)": .*: ([^:]+)$/s, mountProblem)
     .replace(/^(?:unable to get oom kill count|container init was OOM-killed.*)$/s, tooLittleMemory)
-    // Node's own errors end with the call: `ENOSPC: no space left on device, mkdir '/var/lib/…'`.
+    // Node.js errors end with the system call and path: `ENOSPC: no space left on device, mkdir
+    // '/var/lib/…'`.
     .replace(/^(E[A-Z0-9]+: [^,']+), \w+ '.*'$/s, '$1');
   return directories.reduce(
     (text, directory) =>
@@ -20,11 +24,14 @@ export function problemWords(said: string, directories: readonly string[]): stri
   );
 }
 
-const tooLittleMemory = 'the container needs more memory to start than its limit';
+const tooLittleMemory = 'the memory limit is too low for the container to start';
 
 function mountProblem(_said: string, place: string, problem: string): string {
-  const hint = problem === 'not a directory' ? ': one is a directory, the other a file' : '';
-  return `nothing can be mounted over ${place} of the container: ${problem}${hint}`;
+  const hint =
+    problem === 'not a directory'
+      ? ' (cannot mount a directory onto a file, or a file onto a directory)'
+      : '';
+  return `failed to mount a volume at ${place} in the container: ${problem}${hint}`;
 }
 
 function escaped(text: string): string {

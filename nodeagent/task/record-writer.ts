@@ -1,11 +1,11 @@
-/** Keeps the file of one task's record up to date. A full disk stops no task: what found no room is written later. */
+/** Writes one task's record to disk. A full disk does not stop the task: the write is retried later. */
 import type { Logger } from '../../lib/logger.ts';
 import type { TaskRecord } from './task-record.ts';
 import type { TaskRecords } from './task-records.ts';
 
 export interface RecordWriterOptions {
   records: TaskRecords;
-  /** The record changed: its status may have. */
+  /** Called when the record has changed, so that the task's status can be updated. */
   onChange: (record: TaskRecord) => void;
   logger: Logger;
 }
@@ -13,7 +13,7 @@ export interface RecordWriterOptions {
 export class RecordWriter {
   readonly #record: TaskRecord;
   readonly #options: RecordWriterOptions;
-  /** What is on disk is older than the record. */
+  /** Whether the last write failed, leaving the file on disk out of date. */
   isBehind = false;
 
   constructor(record: TaskRecord, options: RecordWriterOptions) {
@@ -21,9 +21,9 @@ export class RecordWriter {
     this.#options = options;
   }
 
-  /** Throws when the disk is full. */
+  /** Writes the record. Throws if that fails, for example on a full disk. */
   async write(): Promise<void> {
-    // First: what changes meanwhile is not in it.
+    // Reset the flag before writing, because changes made during the write are not included in it.
     this.isBehind = false;
     try {
       await this.#options.records.save(this.#record);
@@ -33,12 +33,12 @@ export class RecordWriter {
     }
   }
 
-  /** Writes the record if it can, and tells of it. Never throws. */
+  /** Tries to write the record, then calls `onChange`. Never throws. */
   async save(): Promise<void> {
     const { onChange, logger } = this.#options;
     await this.write().catch((error: unknown) => {
       const { uid } = this.#record;
-      logger.warn({ uid, err: error }, 'a task record cannot be written, trying again');
+      logger.warn({ uid, err: error }, 'failed to write task record; will retry');
     });
     onChange(this.#record);
   }

@@ -1,9 +1,9 @@
 /**
- * Brings running containers to the resources their task has been admitted: through the runtime and the task's
- * own group, or by a restart where a container's resizePolicy wants one. Part of the runner's turn.
+ * Resizes running containers to their task's admitted resources: in place, or by a restart if the container's
+ * resizePolicy requires one. Runs within the task runner's sync.
  *
- * Invariant: the task's group is never tighter than a container in it: it grows before they do, and shrinks
- * after them.
+ * Invariant: the task's cgroup limits are never below a container's. They are raised before the containers'
+ * limits and lowered after them.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -23,10 +23,10 @@ type Running = Extract<ContainerRecord['life'], { state: 'running' }>;
 
 export type ResizeDecision =
   | { do: 'nothing' | 'apply' | 'restart' }
-  /** The container uses more memory than it may have then. */
+  /** The container uses more memory than its new limit, so the resize must wait. */
   | { do: 'wait'; message: string };
 
-/** Pure. `usedBytes`: its working set. */
+/** Decides how to resize a container. `usedBytes` is its memory working set. Has no side effects. */
 export function decideResize(current: Resources, container: Container, usedBytes: number): ResizeDecision {
   const wanted = container.resources;
   if (isDeepStrictEqual(current, wanted)) return { do: 'nothing' };
@@ -75,7 +75,8 @@ export class Resizer {
   async attend(): Promise<void> {
     const open = this.#record.containers.flatMap((container) => {
       const { life } = container;
-      // Reading what it uses costs more than all the rest of a turn in which nothing happens.
+      // Skip containers with no pending resize early, because reading memory usage costs more than the rest
+      // of an idle sync.
       if (isInPlace(this.#record, container)) return [];
       if (life.state !== 'running' || life.stop || !life.resources) return [];
       const spec = containerSpec(this.#record, container);
@@ -108,14 +109,17 @@ export class Resizer {
         (await runtime.update(life.cid, limits)) ?? (await limitDisk(node, this.#record, spec, life.cid));
       if (problem === undefined) {
         life.resources = spec.resources;
-        onEvent('Normal', 'Resized', `container ${spec.name} has its new resources`);
+        onEvent('Normal', 'Resized', `container ${spec.name} was resized`);
       } else life.resizeProblem = `container ${spec.name}: ${problem}`;
     }
     const { resizeProblem } = life;
     if (resizeProblem && !before) onEvent('Warning', 'ResizeError', resizeProblem);
   }
 
-  /** `loosen`: at least as much as containers have now and will have. */
+  /**
+   * Sets the task's cgroup limits. `loosen` uses the larger of the current and new limits; `exact` uses the
+   * new ones.
+   */
   async #limitTask(how: 'loosen' | 'exact'): Promise<void> {
     const { node } = this.#options;
     if (!node.cgroups) return;
@@ -143,7 +147,9 @@ export class Resizer {
   }
 }
 
-/** Whether a container runs with what its task has been admitted, as far as it runs. */
+/**
+ * Reports whether a container has no pending resize: it runs with its admitted resources, or is not running.
+ */
 export function isInPlace(record: Pick<TaskRecord, 'task'>, container: ContainerRecord): boolean {
   const { life } = container;
   if (life.state !== 'running' || !life.resources) return true;

@@ -1,15 +1,18 @@
-/** When a container that ended is started again. Pure. */
+/** Decides whether and when to restart a container that has exited. Pure functions. */
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { ContainerRecord, Termination } from './task-record.ts';
 
 const baseMs = 10_000;
 export const longestDelayMs = 300_000;
-/** A run this long was a good one: the next end is treated as the first. */
+/** The restart backoff is reset after a container has run for this long. */
 const goodRunMs = 600_000;
 
 export type RestartPolicy = NonNullable<TaskSpec['restartPolicy']>;
 
-/** Init containers run to their success; sidecars run as long as their task does; ephemeral ones run once. */
+/**
+ * Returns a container's effective restart policy. Init containers stop at success, sidecars always restart,
+ * and ephemeral containers never do.
+ */
 export function restartPolicyOf(
   { restartPolicy = 'Always' }: Pick<TaskSpec, 'restartPolicy'>,
   { role }: Pick<ContainerRecord, 'role'>,
@@ -22,8 +25,8 @@ export function restartPolicyOf(
 export type Verdict = { restart: false } | { restart: true; failures: number; delayMs: number };
 
 /**
- * The first restart is at once, then 10 s, doubling up to 5 minutes (kubelet's CrashLoopBackOff). An interruption is
- * no failure, and followed by no pause.
+ * Decides on a restart. The first is immediate; then the delay is 10 s, doubling up to 5 minutes (the
+ * kubelet's CrashLoopBackOff). A stop caused by the node is not a failure and adds no delay.
  */
 export function decideRestart(
   restartPolicy: RestartPolicy,
@@ -43,12 +46,15 @@ export function decideRestart(
   return { restart: true, failures, delayMs: failures === 1 ? 0 : retryDelayMs(failures - 1) };
 }
 
-/** Back-off before the next try, after so many failures in a row. */
+/** Returns the backoff delay after this many consecutive failures. */
 export function retryDelayMs(failures: number): number {
   return Math.min(longestDelayMs, baseMs * 2 ** Math.min(failures - 1, 20));
 }
 
-/** What must be put right on the node (an image, a port) is looked at more often than a crash. */
+/**
+ * Returns the retry delay when a container cannot be created, for example because a port is in use. It is
+ * shorter than the crash backoff.
+ */
 export function preparationDelayMs(failures: number): number {
   return Math.min(30_000, 1000 * 2 ** Math.min(failures - 1, 20));
 }

@@ -1,7 +1,7 @@
 /**
- * What the containers of a task share, looked at once by an agent that finds the task: its own network, and the memory
- * its volumes may be in. If one was lost while no agent looked, what still runs ends, and the task begins anew with its
- * init containers, as kubelet does when a sandbox is lost.
+ * Checks, once after the agent takes over a task, that its network and memory-backed volumes still exist. If
+ * not, running containers are stopped and the task restarts from its init containers, as the kubelet does for
+ * a lost sandbox.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -17,7 +17,10 @@ export interface SandboxCheckOptions {
   clock: Clock;
 }
 
-const rebooted: Loss = { reason: 'StoppedWithMachine', message: 'stopped with its machine' };
+const rebooted: Loss = {
+  reason: 'StoppedWithMachine',
+  message: 'stopped because the machine was shut down or rebooted',
+};
 
 export class SandboxCheck {
   readonly #record: TaskRecord;
@@ -45,10 +48,11 @@ export class SandboxCheck {
     const { bootId = '' } = this.#options.node;
     const hasRebooted = record.bootId !== undefined && record.bootId !== bootId;
     record.bootId = bootId;
-    // What ends may be half removed already; and who stopped the whole node has said so.
+    // Skip a stopping task, whose network may be partly removed, and a task already marked as lost by a node
+    // shutdown.
     if (record.stop || isOver(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
-    // A task that is new here gets its network later.
+    // A new task has no address yet, and so no network to check.
     else if (record.address !== undefined) await this.#checkNetwork();
   }
 
@@ -57,7 +61,7 @@ export class SandboxCheck {
     const { uid, task, containers } = this.#record;
     const problem = await node.networks?.check(uid);
     if (problem === undefined) return;
-    const message = `the task's network is broken, its containers start anew in a new one: ${problem}`;
+    const message = `the task's network is broken; recreating it and restarting the containers: ${problem}`;
     onEvent('Warning', 'SandboxChanged', message);
     const { terminationGracePeriodSeconds: graceSeconds } = task.spec;
     for (const { life } of containers)
@@ -65,7 +69,8 @@ export class SandboxCheck {
         life.stop ??= { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
     this.#record.lost = { reason: 'SandboxChanged', message };
     await save();
-    // Only now: an agent killed before finds it broken once more.
+    // Release the network only after saving the record, so that an agent killed before this detects the
+    // problem again.
     await node.networks?.giveUp(uid);
   }
 }

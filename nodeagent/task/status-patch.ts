@@ -1,11 +1,11 @@
-/** The merge patch that brings a task's status on the server to what the node knows. Pure. */
+/** Builds the merge patch that updates a task's status on the API server. Has no side effects. */
 import { isDeepStrictEqual } from 'node:util';
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 
-/** Fields the agent takes away again when they no longer hold. */
+/** Status fields that the agent clears when they no longer apply. */
 const removable = ['reason', 'message', 'pending', 'finishTime'] as const;
 
-/** Undefined when the server knows all of it already. */
+/** Returns the patch, or undefined if the status on the server is already up to date. */
 export function statusPatch(known: TaskStatus, wanted: TaskStatus): Record<string, unknown> | undefined {
   const changed = Object.entries(wanted).filter(
     ([field, value]) => !isDeepStrictEqual(known[field as keyof TaskStatus], value),

@@ -1,33 +1,40 @@
 /**
- * In which order the containers of a task begin and end. Pure.
+ * Defines the order in which a task's containers start and stop. Does no I/O.
  *
- *   init containers one after another, each to its success; sidecars among them stay → main containers, all
- *   at once → when the last main container is over, sidecars end, last started first
+ * Init containers run one at a time, each to success; sidecars among them keep running. Then all main
+ * containers start together. After the last main container terminates, sidecars stop in reverse order.
  *
- * Ephemeral containers begin at once and end with the main ones. A failed init container that is not tried again ends
- * the task. After a reboot, or with a new network, all that is still to run begins in this order again.
+ * Ephemeral containers start immediately and stop with the main containers. A failed init container that is
+ * not retried fails the task. After a reboot or network loss, the unfinished containers start in this order
+ * again.
  */
 import { type ContainerRecord, killTimeMs, liveCid, type Stop, type TaskRecord } from './task-record.ts';
 
 export const isMain = ({ role }: ContainerRecord): boolean => role === undefined;
 
-/** Added to look at the others: nobody waits for it. */
+/** Reports whether this is an ephemeral (debug) container. No other container waits for one. */
 export const isEphemeral = ({ role }: ContainerRecord): boolean => role === 'ephemeral';
 
 export const isInit = ({ role }: ContainerRecord): boolean => role === 'init' || role === 'sidecar';
 
-/** Done, as far as those after it are concerned. */
+/** Reports whether an init container or sidecar is far enough along for the next container to start. */
 export function isInitialised({ role, life }: ContainerRecord): boolean {
   if (life.state === 'ended') return role === 'sidecar' || life.termination.exitCode === 0;
   return role === 'sidecar' && hasStarted({ life });
 }
 
-/** It runs, and its postStart hook and its startup probe, if it has them, are done. */
+/**
+ * Reports whether the container is running and has passed its postStart hook and startup probe, if it has
+ * them.
+ */
 export function hasStarted({ life }: Pick<ContainerRecord, 'life'>): boolean {
   return life.state === 'running' && !life.isBeginning && (life.health?.started ?? true);
 }
 
-/** Whether those that must come before it are done. What has run once waits for nobody when it is restarted. */
+/**
+ * Reports whether the init containers that precede this container are done. An ordinary restart does not wait
+ * for them.
+ */
 export function mayStart(
   { containers, lost }: Pick<TaskRecord, 'containers' | 'lost'>,
   container: ContainerRecord,
@@ -39,8 +46,8 @@ export function mayStart(
 }
 
 /**
- * What waits is tried at once. What init containers had prepared is gone: they run again, unless nothing that needs it is to
- * run any more.
+ * Restarts a task whose sandbox was lost. Waiting containers are retried immediately. Init containers run
+ * again, because their work was lost, unless no main container is left to run.
  */
 export function beginAnew(record: TaskRecord): void {
   delete record.lost;
@@ -56,13 +63,17 @@ export function beginAnew(record: TaskRecord): void {
     if (isEphemeral(container) || !(isDone || life.state === 'waiting')) continue;
     container.life = { state: 'waiting', reason: 'TaskInitializing', retryAtMs: 0 };
     container.waitsAgain = true;
-    // Whoever runs first gets them first; those of an init container may be another task's by now.
+    // Devices and CPUs are allocated again at start, because an init container's may now belong to another
+    // task.
     delete container.devices;
     delete container.cpus;
   }
 }
 
-/** Whether its turn to get the stop signal has come: sidecars of a task that ends, or begins anew, go after all others. */
+/**
+ * Reports whether the container may be signalled now. When the whole task stops or restarts, a sidecar waits
+ * for all containers after it.
+ */
 export function mayStop(record: TaskRecord, container: ContainerRecord): boolean {
   const isAlone = !record.lost && !isEnding(record, container);
   if (container.role !== 'sidecar' || isAlone) return true;
@@ -70,7 +81,10 @@ export function mayStop(record: TaskRecord, container: ContainerRecord): boolean
   return after.every((each) => liveCid(each) === undefined);
 }
 
-/** Why and since when this container is to end: its task's end or its own, whichever kills it first. */
+/**
+ * Returns the stop request that applies to a container: its own or its task's, whichever has the earlier kill
+ * deadline.
+ */
 export function stopOf(record: TaskRecord, container: ContainerRecord): Stop | undefined {
   const own = container.life.state === 'running' ? container.life.stop : undefined;
   const common = taskStop(record, container);
@@ -78,7 +92,9 @@ export function stopOf(record: TaskRecord, container: ContainerRecord): Stop | u
   return killTimeMs(own) < killTimeMs(common) ? own : common;
 }
 
-/** Whether its task has no more need of it: it ends, and is not started again. */
+/**
+ * Reports whether the container must stop without being restarted, because its task is stopping or finished.
+ */
 export function isEnding(record: TaskRecord, container: ContainerRecord): boolean {
   return taskStop(record, container) !== undefined;
 }

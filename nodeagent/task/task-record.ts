@@ -1,9 +1,9 @@
 /**
- * What the agent knows of one task, and keeps on disk: enough to go on after a crash, and to run and
- * restart the task while no control plane can be reached.
+ * The agent's on-disk record of a task. It has enough state to recover from a crash, and to run and restart
+ * the task while the control plane is unreachable.
  *
- * Invariant: a container's id is in the record, on disk, before the container exists. What the runtime
- * has and no record names is nobody's and is removed.
+ * Invariant: a container's ID is saved in the record before the container is created. A container that no
+ * record references is an orphan and is removed.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -12,7 +12,7 @@ import type { Endpoint } from '../executors/endpoint.ts';
 import type { DeadlyProbe, Health } from '../probes/decide-probe.ts';
 import type { Refusal, UserRange } from '../runtime/runtime.ts';
 
-/** How a container ended. */
+/** Describes how a container terminated. */
 export interface Termination {
   cid: string;
   exitCode: number;
@@ -21,16 +21,16 @@ export interface Termination {
   message?: string;
   startedAtMs?: number;
   finishedAtMs: number;
-  /** Its node ended it, or it went with its node: that was no failure of its own. */
+  /** Set if the node stopped the container or went down with it, so the exit does not count as a failure. */
   isInterruption?: true;
-  /** Its node ended it, because this one failed. */
+  /** The probe whose failure made the agent stop the container. */
   failedProbe?: DeadlyProbe;
 }
 
 export type ContainerLife =
-  /** Not running now; to be started at `retryAtMs` (0: at once). */
+  /** Not running. It will be started at `retryAtMs`, or immediately if that is 0. */
   | { state: 'waiting'; reason: string; message?: string; retryAtMs: number }
-  /** Between the decision to start it and its first instruction. */
+  /** The container is being created, and its process is not running yet. */
   | { state: 'starting'; cid: string }
   | {
       state: 'running';
@@ -38,45 +38,59 @@ export type ContainerLife =
       pid: number;
       startedAtMs: number;
       imageID?: string;
-      /** As its spec named it when it was started. */
+      /** The image in the container's spec at the time it was started. */
       image?: string;
-      /** What it has been given; another than its spec's while a resize is on its way. */
+      /** The resources currently applied. They differ from the spec's while a resize is pending. */
       resources?: Container['resources'];
-      /** Why a resize has not been done yet. */
+      /** The reason that a pending resize has not been applied. */
       resizeProblem?: string;
-      /** What its probes have found out; absent without probes. */
+      /** The latest probe results. Unset if the container has no probes. */
       health?: Health;
-      /** Set when this container alone is to end, and be restarted if its policy says so. */
+      /**
+       * Set when only this container is being stopped. It is then restarted according to its restart policy.
+       */
       stop?: ContainerStop;
-      /** Its postStart hook is not done yet. */
+      /** True until the postStart hook has finished. */
       isBeginning?: boolean;
-      /** Its preStop hook is done. */
+      /** True once the preStop hook has finished. */
       isPrepared?: boolean;
-      /** When TERM was sent; after the grace comes KILL. */
+      /** When the stop signal was sent. SIGKILL follows after the grace period. */
       signalledAtMs?: number;
     }
-  /** Over, for good. `knownSinceMs`: since when the agent knows; then begins the grace of those that end after it. */
+  /**
+   * Terminated, with no restart. `knownSinceMs` is when the agent noticed; the grace period of containers
+   * that stop after this one starts then.
+   */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 
 export interface ContainerRecord {
   name: string;
-  /** Absent: a main container. A sidecar is an init container that stays, an ephemeral one was added later. */
+  /**
+   * Unset for a main container. A sidecar is an init container that keeps running; an ephemeral container was
+   * added to the running task.
+   */
   role?: 'init' | 'sidecar' | 'ephemeral';
   life: ContainerLife;
-  /** Containers made so far; the number of the next one. Logs are named by it. */
+  /** The number of times that the container has been created. Log files are named by this counter. */
   starts: number;
   restartCount: number;
-  /** Though it has run before, it waits for those before it as at its first start. */
+  /**
+   * Set when the task is reinitialized, so that this container waits for the init containers as on its first
+   * start.
+   */
   waitsAgain?: true;
-  /** Ends in a row without a good run, and refusals to start in a row: what the two back-offs grow with. */
+  /**
+   * Consecutive exits without a long enough run (`failures`) and consecutive failed creation attempts
+   * (`refusals`). Each drives its own backoff.
+   */
   failures: number;
   refusals: number;
   last?: Termination;
-  /** What asks it to end; absent: `TERM`. */
+  /** The signal that stops the container. Defaults to `TERM`. */
   stopSignal?: string;
-  /** `vendor.com/class=name`: devices it has been given. */
+  /** The allocated devices, as CDI names (`vendor.com/class=name`). */
   devices?: string[];
-  /** `2-3`: cores that are its alone. */
+  /** The CPUs allocated exclusively to this container, such as `2-3`. */
   cpus?: string;
 }
 
@@ -86,61 +100,66 @@ export interface Stop {
 }
 
 export interface ContainerStop extends Stop {
-  /** Why, for people: it goes into the container's termination. */
+  /** A human-readable reason, which becomes the container's termination message. */
   message: string;
-  /** The container has done nothing wrong. */
+  /** Set if the stop is not the container's fault, so it does not count as a failure. */
   isInterruption?: true;
   failedProbe?: DeadlyProbe;
-  /** Something else is to run in its place: it is started again whatever its policy says. */
+  /**
+   * Set if the container is being replaced, as for a new image. It then restarts regardless of its restart
+   * policy.
+   */
   isReplacement?: true;
 }
 
-/** What the containers of a task shared is gone, its network or its memory; why, for people. */
+/** Records why a task's sandbox (its network or memory-backed volumes) was lost. */
 export interface Loss {
   reason: 'StoppedWithCluster' | 'StoppedWithMachine' | 'SandboxChanged';
   message: string;
 }
 
-/** The node ends the task; `message` says why, for people. */
+/** Records that the node evicted the task. `message` is a human-readable explanation. */
 export interface Eviction {
   reason: 'Evicted' | 'RoomReclaimed' | 'NodeShutdown' | 'DeadlineExceeded' | 'ExecutorSilent';
   message: string;
-  /** It took more than it may. */
+  /** Set if the task was evicted for exceeding its own limits. */
   isOwnFault?: true;
 }
 
-/** The node needs what the task has: more grace of its own it does not get then. */
+/** The maximum grace period of an evicted task, because the node needs its resources back. */
 export const longestEvictionSeconds = 120;
 
 export interface TaskRecord {
   uid: string;
-  /** The object as last seen. */
+  /** The latest version of the Task object seen by the agent. */
   task: Task;
   startedAtMs: number;
-  /** Its own, when it has a network of its own. */
+  /** The task's IP address. Unset if it uses the host network. */
   address?: string;
-  /** Beside it, of the other IP family. */
+  /** The task's address in the other IP family, on a dual-stack network. */
   secondAddress?: string;
   containers: ContainerRecord[];
-  /** Of the machine's boot under which it was last looked after. */
+  /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
-  /** When its last container has ended, it begins anew. */
+  /** Set when the task's sandbox was lost. The task is reinitialized once all its containers have exited. */
   lost?: Loss;
-  /** The node's user ids that its own users are; it keeps them for all its containers and volumes. */
+  /** The host ID range of the task's user namespace, shared by all its containers and volumes. */
   userRange?: UserRange;
-  /** Set once the task is to end, by deletion or because it vanished. */
+  /** Set once the task must stop, because it is being deleted or no longer exists in the API. */
   stop?: Stop;
-  /** Ended, or never begun, because the node ran out of something or shuts down. */
+  /**
+   * Set if the task was evicted or not admitted, because the node ran out of a resource or is shutting down.
+   */
   eviction?: Eviction;
-  /** Failed because the node could not give a container what the task was promised. */
+  /** Set if the task failed because the node could not provide something that a container needs. */
   refusal?: Pick<Refusal, 'reason' | 'message'>;
-  /** May run at most once, and the control plane has confirmed that it may run here. */
+  /** Set for an at-most-once task once the control plane has confirmed that it may run on this node. */
   isClaimed?: boolean;
-  /** Ended because the lease of the node ran out; why, for people. */
+  /** Set to a human-readable reason if the task was stopped because the node's lease expired. */
   fenced?: string;
-  /** Of an executor: where it finds this agent. */
+  /** For a Mesos executor, the endpoint at which it reaches this agent. */
   executor?: Endpoint;
-  /** Everything but this record and the logs is gone. */
+  /** Whether all of the task's resources on the node, except this record and its logs, have been removed. */
   cleaned?: boolean;
 }
 
@@ -153,7 +172,7 @@ export function newRecord(task: Task, nowMs: number): TaskRecord {
   };
 }
 
-/** Init containers first, in their order. */
+/** Creates the container records of a new task, with init containers first and in order. */
 function newContainers({ spec }: Task): ContainerRecord[] {
   const inits = spec.initContainers ?? [];
   const reason = inits.length > 0 ? 'TaskInitializing' : 'ContainerCreating';
@@ -184,13 +203,16 @@ function newEphemeral(
   }));
 }
 
-/** Takes on the containers that were added to the task. */
+/** Adds records for ephemeral containers that were added to the task's spec. */
 export function addEphemeral(record: TaskRecord): void {
   const known = record.containers.map(({ name }) => name);
   if (!record.stop) record.containers.push(...newEphemeral(record.task.spec, known));
 }
 
-/** Unique for ever: the task's uid, the container's place in the task, and how often it was started. */
+/**
+ * Returns a container ID that is never reused, made of the task's UID, the container's index and its start
+ * count.
+ */
 export function containerId(record: TaskRecord, container: ContainerRecord): string {
   const uid = record.uid.replaceAll('-', '').slice(0, 16).toLowerCase();
   return `${uid}-${record.containers.indexOf(container)}-${container.starts}`;
@@ -204,7 +226,7 @@ export function containerSpec({ task }: Pick<TaskRecord, 'task'>, { name }: Cont
   return found;
 }
 
-/** Throws ApiError NotFound. */
+/** Returns the record of the named container. Throws ApiError NotFound if there is none. */
 export function containerRecordOf({ task, containers }: TaskRecord, name: string): ContainerRecord {
   const container = containers.find((each) => each.name === name);
   if (container) return container;

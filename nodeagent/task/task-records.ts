@@ -1,8 +1,9 @@
 /**
- * The durable checkpoint: one file per task, replaced whole, `<root>/tasks/<uid>/task.json`.
+ * Stores task records on disk, one atomically replaced file per task: `<root>/tasks/<uid>/task.json`.
  *
- * Invariant: after `save` resolves the record survives the agent's death; a reader never sees half a file.
- * Saves are synchronous, and so take turns: a few kilobytes into the page cache cost less than a thread for them.
+ * Invariant: after `save` resolves, the record survives an agent crash, and readers never see a partial file.
+ * Saves are synchronous and therefore serialized; writing a few kilobytes is cheaper than using the thread
+ * pool.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rm } from 'node:fs/promises';
@@ -42,16 +43,21 @@ export class TaskRecords {
     try {
       return adopted(JSON.parse(await readFile(path, 'utf8')));
     } catch (error) {
-      // Its containers are named by no record, and so are removed; the task is started afresh.
-      this.#logger.warn({ path, err: error }, 'task record cannot be read, forgetting it');
+      // Without a record, the task's containers are removed as orphans and the task starts again from
+      // scratch.
+      this.#logger.warn({ path, err: error }, 'failed to read task record; discarding it');
       await this.remove(uid);
       return undefined;
     }
   }
 }
 
-/** Agents before this one wrote only that a task's network or machine was lost. */
+/** Migrates records from older agent versions, which stored only an `isLost` flag without a reason. */
 function adopted({ isLost, ...record }: TaskRecord & { isLost?: boolean }): TaskRecord {
-  if (isLost) record.lost ??= { reason: 'SandboxChanged', message: 'its network or its machine was lost' };
+  if (isLost)
+    record.lost ??= {
+      reason: 'SandboxChanged',
+      message: 'the task lost its network or its machine was restarted',
+    };
   return record;
 }

@@ -127,7 +127,7 @@ describe('an engine that was there before', () => {
 
   it('is refused when it leaves control groups to systemd, and the way out is told', () => {
     expect(settingsProblem(infoOf(true))).toMatch(
-      /SystemdCgroup = true.*set it to false, or leave the flag out/,
+      /SystemdCgroup = true.*set it to false, or omit --cri-endpoint/,
     );
   });
 
