@@ -1,4 +1,4 @@
-/** The cell as the API server has it now, for the questions of `why`, `plan` and `plan drain`. */
+/** Reads a snapshot of the cluster's current state, as input for `why`, `plan` and `plan drain`. */
 
 import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
 import {
@@ -60,7 +60,10 @@ export async function readLiveCell(client: Client): Promise<LiveCell> {
   };
 }
 
-/** What a user with permissions in only these namespaces can read: no nodes, and nothing else that is cluster-scoped. */
+/**
+ * Reads the snapshot for a user who has permissions only in these namespaces. It has no nodes, volumes,
+ * disruption budgets or priority classes.
+ */
 export async function readNamespaces(client: Client, namespaces: readonly string[]): Promise<LiveCell> {
   const listIn = async <T extends KubeObject>(resource: Resource<T>): Promise<T[]> => {
     const lists = await Promise.all(namespaces.map((namespace) => client.list(resource, { namespace })));
@@ -75,11 +78,11 @@ export async function readNamespaces(client: Client, namespaces: readonly string
   return { nodes: [], tasks, namespaces: own, jobs, podBudgets: [], claims, priorityClasses: [] };
 }
 
-/** Resolves to undefined, with a warning, if the user lacks permission to read it. */
+/** Awaits a read. If it is forbidden, reports a warning and resolves to undefined. */
 export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (!hasReason(error, 'Forbidden')) throw error;
-    onWarning(`what would help cannot be tried out: ${error.message}`);
+    onWarning(`cannot simulate possible fixes: ${error.message}`);
     return undefined;
   });
 }
@@ -95,13 +98,11 @@ export async function profileOfScheduler(
 ): Promise<Profile> {
   const { plugins, ...settings } = named === undefined ? await settingsOf(client, schedulerName) : {};
   if (plugins !== undefined)
-    onWarning(
-      `${schedulerName} has plugins of its own (${plugins}); to ask them too, give its --profile FILE`,
-    );
+    onWarning(`${schedulerName} has custom plugins (${plugins}); to include them, pass its --profile FILE`);
   const { profile, userPlugins } =
     named === undefined ? await profileOf(settings) : await chooseProfile({ profile: named });
   userPlugins?.onFailure(({ plugin, message }) =>
-    onWarning(`plugin ${plugin} failed and has no say: ${message}`),
+    onWarning(`plugin ${plugin} failed and is ignored: ${message}`),
   );
   return profile;
 }
@@ -112,7 +113,7 @@ async function settingsOf(client: Client, schedulerName: string): Promise<Profil
     const { metadata } = await client.get(Lease, key);
     return JSON.parse(metadata.annotations?.[profileAnnotation] ?? '{}') as ProfileSettings;
   } catch (error) {
-    // Not everybody may read leases.
+    // Fall back to the default profile if the lease is missing or the user may not read it.
     if (hasReason(error, 'NotFound', 'Forbidden')) return {};
     throw error;
   }
@@ -127,7 +128,7 @@ async function readClaims(client: Client): Promise<CellClaims> {
   return { claims: claims.items, volumes: volumes.items, classes: classes.items };
 }
 
-/** Those that wait for a node. */
+/** Returns the tasks that are waiting to be scheduled. */
 export function waitingTasks(tasks: readonly Task[]): Task[] {
   return tasks.filter(
     ({ metadata, spec, status }) =>

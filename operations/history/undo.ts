@@ -1,4 +1,7 @@
-/** Restores an earlier version of an object. A job gets back the ConfigMaps and Secrets that it had then. */
+/**
+ * Restores an earlier version of an object. For a job, the ConfigMaps and Secrets that it used at the time
+ * are restored too.
+ */
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -26,18 +29,27 @@ export type UndoResult = {
   | { outcome: 'updated'; change: string }
 );
 
-/** `toRevision` is a version (`v3`) or a revision (`1234`); the default is the version before the last change. */
+/**
+ * Restores the version named by `toRevision`, which is a version (`v3`) or a store revision (`1234`).
+ * Defaults to the version before the last change.
+ */
 export async function undoChange(client: Client, located: Located, toRevision?: string): Promise<UndoResult> {
   const versions = versionsOf(client, located);
   const next = async (): Promise<Version | undefined> => (await versions.next()).value ?? undefined;
   const now = (await next())?.object;
   if (now?.metadata.deletionTimestamp)
-    throw new ApiError('Conflict', `${nameOf(located)} is being deleted: undo that when it is gone`);
+    throw new ApiError(
+      'Conflict',
+      `${nameOf(located)} is being deleted; wait for the deletion to finish, then run undo again`,
+    );
   const earlier =
     toRevision === undefined ? await next() : { object: await chosenVersion(client, located, toRevision) };
-  if (!earlier) throw new ApiError('NotFound', `no earlier version of ${nameOf(located)} is remembered`);
+  if (!earlier) throw new ApiError('NotFound', `no earlier version of ${nameOf(located)} is recorded`);
   if (!earlier.object)
-    throw new ApiError('Conflict', `its last change made ${nameOf(located)}: gantry delete takes that back`);
+    throw new ApiError(
+      'Conflict',
+      `the last change created ${nameOf(located)}; use 'gantry delete' to undo that`,
+    );
   const wanted = isJob(located) ? await asItRan(client, located, earlier.object) : earlier.object;
   refuseReclaim(located, { now, wanted });
   const { status: _status, metadata, ...content } = wanted;
@@ -47,7 +59,8 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
   const settings = back?.told ?? [];
   const { resource } = located;
   if (!now) {
-    // Finalizers are left to those who set them: the last version may be one that was on its way out.
+    // Do not restore finalizers; their controllers add them again. The last version may have been recorded
+    // while the object was being deleted.
     const own = { name, namespace, labels, annotations, ownerReferences };
     await write(client, { verb: 'create', resource, draft: { ...content, metadata: own } }, back);
     return { outcome: 'recreated', revision: metadata.resourceVersion, settings };
@@ -62,11 +75,14 @@ export function undoMessage(located: Located, result: UndoResult): string {
   const together = result.settings.length > 0 ? `, with ${result.settings.join(', ')}` : '';
   if (result.outcome === 'recreated')
     return `${name} created again as of revision ${result.revision}${together}`;
-  if (result.change === '' && together === '') return `${name} is as it was then`;
+  if (result.change === '' && together === '') return `${name} already matches that version`;
   return `${name} changed back: ${result.change}${together}`;
 }
 
-/** An undo does not show what it will change, so it is no request to delete the data of a volume. */
+/**
+ * Rejects an undo that would set a PersistentVolume's reclaim policy to Delete. Undo shows no preview, so it
+ * cannot count as consent to delete data.
+ */
 function refuseReclaim(
   located: Located,
   { now, wanted }: { now: AnyObject | undefined; wanted: AnyObject },
@@ -82,7 +98,10 @@ function refuseReclaim(
   );
 }
 
-/** Which settings a job has, the cluster writes into it after the person: then the next version is the one that ran. */
+/**
+ * Returns the version of the job that actually ran. The controller pins ConfigMap and Secret revisions in a
+ * separate write after the user's change, so that may be the next version.
+ */
 async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
   if (!awaitsSettings(job)) return job;
   const { uid, generation = 0 } = job.metadata;
@@ -92,7 +111,7 @@ async function asItRan(client: Client, located: Located, job: AnyObject): Promis
   return job;
 }
 
-/** With the settings that it had: all or nothing. */
+/** Writes the restored object, in one transaction with any restored ConfigMaps and Secrets. */
 async function write(client: Client, own: Write, back: SettingsBack | undefined): Promise<void> {
   const by = { fieldManager: 'gantry' };
   if (back && back.writes.length > 0) await client.transact([own, ...back.writes], by);
@@ -100,11 +119,14 @@ async function write(client: Client, own: Write, back: SettingsBack | undefined)
   else if (own.verb === 'update') await client.update(own.resource, own.object, by);
 }
 
-/** `v11`, or a revision. Throws ApiError NotFound, or Expired when it is no longer remembered. */
+/**
+ * Returns the object at a version (`v11`) or store revision. Throws ApiError NotFound if that version is no
+ * longer recorded.
+ */
 async function chosenVersion(client: Client, located: Located, text: string): Promise<AnyObject> {
   const [, generation] = /^v(\d+)$/.exec(text) ?? [];
   if (generation === undefined && !/^\d+$/.test(text))
-    throw new UsageError(`${text} is no version: want one of 'gantry history', such as v3 or 1234`);
+    throw new UsageError(`${text} is not a valid version; use one from 'gantry history', such as v3 or 1234`);
   if (generation === undefined) {
     const exact = await objectAt(client, located, text).catch((error: unknown) => {
       if (!hasReason(error, 'Expired', 'Gone')) throw error;
@@ -117,7 +139,7 @@ async function chosenVersion(client: Client, located: Located, text: string): Pr
       : edit && edit.revision <= Number(text);
     if (object && isIt) return object;
   }
-  throw new ApiError('NotFound', `version ${text} of ${nameOf(located)} is not remembered`);
+  throw new ApiError('NotFound', `version ${text} of ${nameOf(located)} is not recorded`);
 }
 
 const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);

@@ -1,4 +1,4 @@
-/** The HorizontalPodAutoscalers of a workload, and why they give it the size it has. */
+/** Finds a workload's HorizontalPodAutoscalers, and explains the replica count that they chose. */
 import { metricsCell } from '../../api/kinds/autoscaling/metrics.ts';
 import { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -14,7 +14,10 @@ export interface Workload {
   name: string;
 }
 
-/** None for who may not list them. Any version of the workload's group is the same kind. */
+/**
+ * Returns the autoscalers that target the workload, in any API version of its group. Returns an empty list if
+ * the user may not list autoscalers.
+ */
 export async function autoscalersOf(
   client: Client,
   { group, kind, namespace, name }: Workload,
@@ -29,7 +32,9 @@ export async function autoscalersOf(
   });
 }
 
-/** What it wants and measures, and what keeps it from doing as the metrics say. */
+/**
+ * Describes an autoscaler's desired replica count, its metrics, and anything that limits or blocks scaling.
+ */
 export function autoscalerLines(autoscaler: HorizontalPodAutoscaler, nowMs: number): string[] {
   const { spec, status } = autoscaler;
   const { kind, name } = spec.scaleTargetRef;
@@ -38,12 +43,13 @@ export function autoscalerLines(autoscaler: HorizontalPodAutoscaler, nowMs: numb
     conditionOf(status.conditions, type),
   );
   const stopped = [able, active].find((condition) => condition?.status === 'False');
-  if (stopped) return [`${subject} changes nothing: ${stopped.message}`];
-  if (!able) return [`${subject} has not looked at it yet`];
-  const since = status.lastScaleTime === undefined ? '' : `, since ${age(status.lastScaleTime, nowMs)}`;
+  if (stopped) return [`${subject} is not scaling: ${stopped.message}`];
+  if (!able) return [`${subject} has not evaluated the workload yet`];
+  const since =
+    status.lastScaleTime === undefined ? '' : `, last scaled ${age(status.lastScaleTime, nowMs)} ago`;
   return [
-    `${subject} wants ${status.desiredReplicas} of ${spec.minReplicas} to ${spec.maxReplicas} tasks${since}`,
-    `${metricsCell(spec.metrics, status.currentMetrics)} (what is, and what should be)`,
+    `${subject} wants ${status.desiredReplicas} tasks (min ${spec.minReplicas}, max ${spec.maxReplicas})${since}`,
+    `${metricsCell(spec.metrics, status.currentMetrics)} (current/target)`,
     ...(able.reason?.endsWith('Stabilized') ? [able.message ?? ''] : []),
     ...(limited?.status === 'True' ? [limited.message ?? ''] : []),
   ];

@@ -1,4 +1,7 @@
-/** What a job that follows its settings says of them: for people, and for going back with them. Pure but for `settingsBack`. */
+/**
+ * Displays and restores the ConfigMap and Secret revisions that are pinned in a job with `update.follow:
+ * settings`. Only `planSettingsRestore` makes API requests.
+ */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
 import { pinsOf, settingsAnnotation, settingsOf, textOfPins } from '../../api/kinds/tasks/task-settings.ts';
@@ -8,14 +11,20 @@ import type { Client, Write } from '../../client/client.ts';
 import { clockText, dayText } from '../../lib/terminal/local-time.ts';
 import { canonicalJson } from '../apply/canonical-json.ts';
 
-/** In local time: `2026-12-24 14:02:05`; `14:02` if that is on the day of `nowMs`. */
+/**
+ * Formats a timestamp in local time, as `2026-12-24 14:02:05`, or as `14:02` if it is on the same day as
+ * `nowMs`.
+ */
 export function momentText(time: string, nowMs?: number): string {
   const date = new Date(time);
   const isToday = nowMs !== undefined && dayText(new Date(nowMs)) === dayText(date);
   return isToday ? clockText(date).slice(0, 'hh:mm'.length) : `${dayText(date)} ${clockText(date)}`;
 }
 
-/** `configmap/conf of 14:02`: what an update under way brings that the tasks before did not have. */
+/**
+ * Lists the ConfigMap and Secret revisions that the job's current update introduces, such as `configmap/conf
+ * of 14:02`.
+ */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
   const before = pinsOf(status.stableTemplate?.metadata ?? {});
   return [...pinsOf(spec.template.metadata)]
@@ -27,7 +36,10 @@ interface WithTemplate {
   template?: { metadata?: { annotations?: Record<string, string> } };
 }
 
-/** Of a job, what its template says of its settings beside the rest: when each was changed to what tasks have. */
+/**
+ * For display and diffs, replaces a Job template's annotation of pinned revisions with a `settings` field
+ * that shows when each ConfigMap and Secret changed. Other kinds are returned unchanged.
+ */
 export function withSettingsApart(content: Record<string, unknown>): Record<string, unknown> {
   if (content['kind'] !== Job.kind || content['apiVersion'] !== Job.apiVersion) return content;
   const { template } = (content['spec'] ?? {}) as WithTemplate;
@@ -42,7 +54,9 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
   };
 }
 
-/** Whether a job follows settings of which it does not say yet what it has. */
+/**
+ * Returns whether the job follows ConfigMaps or Secrets whose revisions are not pinned in its template yet.
+ */
 export function awaitsSettings(job: AnyObject): boolean {
   const { update, template } = job['spec'] as Job['spec'];
   const pins = pinsOf(template.metadata);
@@ -55,14 +69,17 @@ export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean
 }
 
 export interface SettingsBack {
-  /** Annotations of the job, so that it does not follow what it brings itself. */
+  /**
+   * Annotations for the job that mark the restored revisions as already followed, so that the restore does
+   * not trigger another update.
+   */
   annotations: Record<string, string>;
   writes: Write[];
-  /** Which objects change, and who else has them. */
+  /** A description of each restored object, including the other jobs that use it. */
   told: string[];
 }
 
-/** What brings back the ConfigMaps and Secrets that a version of a job had. */
+/** Returns the writes that restore the ConfigMaps and Secrets pinned by a version of a job. */
 export async function settingsBack(client: Client, job: AnyObject): Promise<SettingsBack> {
   const { template } = job['spec'] as Job['spec'];
   const pins = pinsOf(template.metadata);
@@ -81,7 +98,10 @@ export async function settingsBack(client: Client, job: AnyObject): Promise<Sett
   return back;
 }
 
-/** Undefined when it is still the same. */
+/**
+ * Returns the write that restores one ConfigMap or Secret to a revision, or undefined if its content is
+ * unchanged.
+ */
 async function writeBack(
   client: Client,
   { name, namespace, revision }: { name: string; namespace: string | undefined; revision: string },
@@ -90,7 +110,10 @@ async function writeBack(
   const key = { namespace, name: name.slice(name.indexOf('/') + 1) };
   const then = await client.get(resource, key, { asOf: revision }).catch(undefinedIfNotFound);
   if (!then)
-    throw new ApiError('NotFound', `what ${name} had in it then is not remembered: nothing was changed`);
+    throw new ApiError(
+      'NotFound',
+      `the earlier content of ${name} is no longer recorded; nothing was changed`,
+    );
   const now = await client.get(resource, key).catch(undefinedIfNotFound);
   const { metadata, ...content } = then;
   const { labels, annotations } = metadata;

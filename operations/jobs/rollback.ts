@@ -18,7 +18,7 @@ import { shownName } from '../objects/resource-names.ts';
 
 export interface WorkloadRevision {
   number: number;
-  /** The ReplicaSet or ControllerRevision that stores it. */
+  /** The ReplicaSet or ControllerRevision that stores this revision. */
   object: KubeObject;
   template: { metadata?: { labels?: Record<string, string> }; spec: { containers: { image?: string }[] } };
 }
@@ -29,7 +29,10 @@ export interface Rollback {
   changed: boolean;
 }
 
-/** Without `wanted`, or with `0`, rolls back to the previous revision. Throws ApiError NotFound, or Conflict if paused. */
+/**
+ * Rolls a workload back to the given revision, or to the previous one if the revision is unset or `0`. Throws
+ * ApiError NotFound, or Conflict if the workload is paused.
+ */
 export async function rollBack(
   client: Client,
   located: Located,
@@ -42,7 +45,7 @@ export async function rollBack(
   const versions = await revisionsOf(client, located, owner);
   const version =
     wanted === undefined || wanted === '0' ? versions.at(-2) : findRevision(versions, wanted, located);
-  if (!version) throw new ApiError('NotFound', `${nameOf(located)} has had no other version`);
+  if (!version) throw new ApiError('NotFound', `${nameOf(located)} has no previous revision`);
   if (version === versions.at(-1)) return { revision: version.number, changed: false };
   await client.patch(resource, key, patchTo(version), { fieldManager: 'gantry' });
   return { revision: version.number, changed: true };
@@ -68,7 +71,7 @@ export function findRevision(
   return found;
 }
 
-/** Oldest first. */
+/** Returns the workload's revisions, oldest first. */
 export async function revisionsOf(
   client: Client,
   { resource, key }: Located,

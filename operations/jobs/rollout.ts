@@ -7,7 +7,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Located } from '../objects/object-source.ts';
 
-/** kubectl's own: what `kubectl rollout restart` writes into a Deployment. */
+/** The same annotation that `kubectl rollout restart` sets on a Deployment's template. */
 const restartedAt = 'kubectl.kubernetes.io/restartedAt';
 
 /** Changes an annotation of the template, so that the controller replaces the tasks as in any update. */
@@ -31,9 +31,12 @@ export interface Promotion {
 export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
   const job = await client.get(Job, key);
   const { metadata, status } = job;
-  // The status would still name the previous template.
+  // Until the controller observes this generation, the status still has the previous template's hash.
   if (status.observedGeneration !== metadata.generation)
-    throw new ApiError('Conflict', `job/${key.name} waits for the job controller: try again`);
+    throw new ApiError(
+      'Conflict',
+      `the job controller has not observed the latest change to job/${key.name} yet; try again`,
+    );
   if (!awaitsPromotion(job)) return { job: key.name, promoted: false };
   const body = { metadata: { annotations: { [promotedTemplateAnnotation]: status.templateHash } } };
   await client.patch(Job, key, { type: 'merge', body }, { fieldManager: 'gantry' });
@@ -41,7 +44,7 @@ export async function promoteJob(client: Client, key: ObjectKey): Promise<Promot
 }
 
 export function promotionMessage({ job, promoted }: Promotion): string {
-  return `job/${job} ${promoted ? 'promoted' : 'has nothing to promote: no update waits for it'}`;
+  return `job/${job} ${promoted ? 'promoted' : 'has nothing to promote: no update is waiting for promotion'}`;
 }
 
 function awaitsPromotion({ metadata, status }: Job): boolean {

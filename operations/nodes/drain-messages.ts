@@ -5,7 +5,7 @@ import type { DrainEvent, DrainResult } from './drain.ts';
 
 export interface DrainMessages {
   lines: string[];
-  /** The lines report problems, not progress. */
+  /** Set if the lines report problems instead of progress. */
   isWarning?: true;
 }
 
@@ -18,11 +18,11 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
     case 'evicted':
       return { lines: [`${event.task} evicted (${event.band})`] };
     case 'deleted':
-      return { lines: [`${event.task} deleted, for want of time (${event.band})`] };
+      return { lines: [`${event.task} deleted to meet the deadline (${event.band})`] };
     case 'replacing':
-      return { lines: [`${event.task} leaves when its stand-in is ready (${event.band})`] };
+      return { lines: [`${event.task} will terminate when its replacement is ready (${event.band})`] };
     case 'blocked':
-      return { lines: [`${event.task} waits: ${event.reason}`], isWarning: true };
+      return { lines: [`${event.task} cannot be evicted yet: ${event.reason}`], isWarning: true };
     case 'forecast':
       return { lines: forecastLines(event.troubles), isWarning: true };
     case 'warning':
@@ -36,11 +36,11 @@ function forecastLines({ homeless, gaps }: DrainTroubles): string[] {
     ...homeless.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
     ...(moreTasks > 0 ? [`${moreTasks} more tasks fit on no other node`] : []),
     ...gaps.slice(0, namedAtMost),
-    ...(moreJobs > 0 ? [`so do ${moreJobs} more jobs`] : []),
+    ...(moreJobs > 0 ? [`${moreJobs} more jobs are affected in the same way`] : []),
   ];
 }
 
 export function drainedMessage({ node, remaining }: DrainResult): string {
-  const rest = remaining.length > 0 ? `, but for what every node has: ${remaining.join(', ')}` : '';
+  const rest = remaining.length > 0 ? `; tasks of PerNode jobs remain: ${remaining.join(', ')}` : '';
   return `node/${node} drained${rest}`;
 }

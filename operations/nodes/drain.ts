@@ -22,9 +22,12 @@ export interface DrainRequest {
   node: string;
   /** Also evict tasks that no controller would recreate. */
   force?: boolean | undefined;
-  /** The time from the start by which all tasks must have ended. Default: none. */
+  /**
+   * The time after the start of the drain by which all tasks must have terminated. If unset, there is no
+   * deadline.
+   */
   deadlineMs?: number;
-  /** The time after which the drain fails. Default: none. */
+  /** The time after which the drain fails. If unset, there is no timeout. */
   timeoutMs?: number;
 }
 
@@ -33,7 +36,10 @@ export type DrainEvent =
   /** What the drain is expected to disrupt, before the first eviction. */
   | { type: 'forecast'; troubles: DrainTroubles }
   | { type: 'warning'; message: string }
-  /** `deleted`: no time was left for an eviction. `replacing`: the task ends when its replacement is ready. */
+  /**
+   * `deleted`: the deadline left no time for an eviction. `replacing`: the task terminates when its
+   * replacement is ready.
+   */
   | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
   | { type: 'blocked'; task: string; reason: string };
 
@@ -47,7 +53,7 @@ export interface DrainContext {
 
 export interface DrainResult {
   node: string;
-  /** The tasks of PerNode jobs that still run there, as `namespace/name`. */
+  /** The tasks of PerNode jobs that still run on the node, as `namespace/name`. */
   remaining: string[];
 }
 
@@ -56,7 +62,10 @@ const askAgainMs = 10_000;
 /** How long tasks that were deleted at the deadline may take to disappear. */
 const lateMs = 10_000;
 
-/** Throws ApiError Conflict, before it changes anything, if a task needs `force`; and Timeout if tasks remain. */
+/**
+ * Drains the node. Throws ApiError Conflict, before changing anything, if a task requires `force`. Throws
+ * Timeout if tasks remain.
+ */
 export async function drainNode(
   context: DrainContext,
   {
@@ -93,7 +102,7 @@ function refuseBareTasks(tasks: readonly Task[]): void {
   if (bare.length === 0) return;
   throw new ApiError(
     'Conflict',
-    `nothing would make these tasks anew: ${bare.map(nameOf).join(', ')}; --force ends them too`,
+    `no controller would recreate these tasks: ${bare.map(nameOf).join(', ')}; use --force to evict them anyway`,
   );
 }
 
@@ -113,9 +122,9 @@ const uidOf = ({ metadata }: Task): string => metadata.uid ?? '';
 
 interface DrainedNode {
   name: string;
-  /** Keys of jobs whose tasks are left alone. */
+  /** The `namespace/name` of the jobs whose tasks are not evicted. */
   staying: ReadonlySet<string>;
-  /** From the start; Infinity: none. */
+  /** The deadline, relative to the start of the drain. Infinity means no deadline. */
   deadlineMs: number;
   timeoutMs: number;
 }
@@ -124,11 +133,11 @@ class Drain {
   readonly #context: DrainContext;
   readonly #node: DrainedNode;
   readonly #startMs: number;
-  /** Uids of tasks that were told to end. */
+  /** The UIDs of tasks that were already evicted or deleted. */
   readonly #told = new Set<string>();
-  /** By uid of tasks that leave when their stand-ins are ready: when they were last asked to. */
+  /** For each task that is waiting for its replacement, by UID: the time of the last eviction request. */
   readonly #leaving = new Map<string, number>();
-  /** Uids of tasks nobody waits for any more: their band had its time. */
+  /** The UIDs of tasks that the drain no longer waits for, because their priority band's time is up. */
   readonly #late = new Set<string>();
   #refusals = new Map<string, string>();
   #band = { name: '', startMs: 0, endMs: 0 };
@@ -139,7 +148,10 @@ class Drain {
     this.#startMs = context.clock.monotonicMs();
   }
 
-  /** Throws ApiError Timeout, naming who is left and why. */
+  /**
+   * Evicts tasks until none remain. Throws ApiError Timeout, which lists the remaining tasks and what blocks
+   * them.
+   */
   async run(): Promise<void> {
     const { clock, signal } = this.#context;
     for (;;) {
@@ -166,21 +178,27 @@ class Drain {
     }
   }
 
-  /** One that leaves is asked again from time to time: its move may have been given up. */
+  /**
+   * Returns whether to request the task's eviction now. For a task that awaits its replacement, the request
+   * is repeated periodically, because the move may have been abandoned.
+   */
   #isTurnOf(task: Task): boolean {
     const askedMs = this.#leaving.get(uidOf(task));
     if (askedMs !== undefined && task.metadata.deletionTimestamp !== undefined) return false;
     return askedMs === undefined || this.#passedMs() - askedMs >= askAgainMs || this.#isUrgent(task);
   }
 
-  /** A task is told early enough to have its own grace, or half of what its band has. */
+  /**
+   * Returns whether the task must be deleted now to get its full grace period, or half of its band's time if
+   * that is shorter.
+   */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;
     const ownMs = spec.terminationGracePeriodSeconds * 1000;
     return endMs - this.#passedMs() <= Math.min(ownMs, (endMs - startMs) / 2);
   }
 
-  /** Asks for the eviction, or, when there is no time left to ask, deletes. */
+  /** Requests the task's eviction, or deletes the task if the deadline is too close. */
   async #tell(task: Task): Promise<void> {
     const leftMs = this.#band.endMs - this.#passedMs();
     const ownMs = task.spec.terminationGracePeriodSeconds * 1000;
@@ -197,7 +215,7 @@ class Drain {
         band: this.#band.name,
       });
     } catch (error) {
-      // Gone, or another of its name: then it is not on the node any more.
+      // The task was deleted or replaced by another with the same name, so it is no longer on the node.
       if (hasReason(error, 'NotFound', 'Conflict')) return;
       if (!hasReason(error, 'TooManyRequests')) throw error;
       this.#refused(task, error.message);
@@ -209,7 +227,7 @@ class Drain {
     return evictTask(this.#context.client, task, { ...options, reason });
   }
 
-  /** Says once that the task leaves, and once what is wrong with its stand-in. */
+  /** Reports once that the task is being replaced, and once if its replacement has a problem. */
   async #follow(task: Task): Promise<void> {
     const uid = uidOf(task);
     const isNew = !this.#leaving.has(uid);
@@ -238,10 +256,10 @@ class Drain {
       return refusal && !this.#told.has(uidOf(task)) ? `${nameOf(task)} (${refusal})` : nameOf(task);
     });
     const { signal } = this.#context;
-    const what = signal.aborted ? 'interrupted' : 'the time is over';
+    const what = signal.aborted ? 'interrupted' : 'timed out';
     return new ApiError(
       'Timeout',
-      `${what}; node ${this.#node.name} takes no new tasks, and still has ${left.join(', ')}`,
+      `${what}; node ${this.#node.name} stays cordoned and still has ${left.join(', ')}`,
     );
   }
 }

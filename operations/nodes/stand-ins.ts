@@ -1,10 +1,13 @@
-/** What keeps the stand-in of a task that is to leave its node from being ready. */
+/** Explains why the surge replacement of a task that is being evicted is not ready. */
 import { standInOf } from '../../api/kinds/disruptions/stand-in.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import type { Client } from '../../client/client.ts';
 
-/** Undefined while nothing is known to be wrong. */
+/**
+ * Returns the problem with the task's replacement, or undefined if there is no replacement yet or it is
+ * serving.
+ */
 export async function standInTrouble(client: Client, task: Task): Promise<string | undefined> {
   const { namespace = '' } = task.metadata;
   const { items } = await client.list(Task, { namespace, fieldSelector: `spec.job=${task.spec.job}` });
@@ -12,5 +15,5 @@ export async function standInTrouble(client: Client, task: Task): Promise<string
   if (!standIn || isServing(standIn)) return undefined;
   const why = whyNotRunning(standIn.status);
   const state = isTerminal(standIn.status.phase) ? 'has failed' : 'is not ready';
-  return `its stand-in ${standIn.metadata.name} ${state}${why === undefined ? '' : `: ${why}`}`;
+  return `its replacement ${standIn.metadata.name} ${state}${why === undefined ? '' : `: ${why}`}`;
 }

@@ -5,6 +5,6 @@ import type { Discovery } from './discovery.ts';
 export interface ClusterAccess {
   client: Client;
   discovery: Discovery;
-  /** The namespace of objects that are named without one. */
+  /** The default namespace, for objects that are named without one. */
   namespace: string;
 }

@@ -1,4 +1,4 @@
-/** Deletes one object, without waiting until it is gone. */
+/** Deletes one object, without waiting for the deletion to finish. */
 import type { KindNames } from '../../api/kinds/names.ts';
 import { CronJob, Job, Workflow } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -8,7 +8,10 @@ import type { Located } from './object-source.ts';
 export interface DeleteRequest extends Pick<DeleteParameters, 'propagationPolicy' | 'gracePeriodSeconds'> {
   /** `client` only checks that the object exists. `server` has the server validate the request, too. */
   dryRun?: 'none' | 'client' | 'server';
-  /** The caller will wait until the object is gone. By default, an object that owns tasks then outlasts them. */
+  /**
+   * Whether the caller will wait for the deletion to finish. If so, objects that own tasks default to
+   * foreground deletion.
+   */
   willWait?: boolean;
   ignoreNotFound?: boolean;
 }

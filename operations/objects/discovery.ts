@@ -1,7 +1,6 @@
 /**
- * Which resources the server has: aggregated discovery, kept in a file for ten minutes so that most
- * commands need one request less. A word that is not found is looked up in a fresh answer before it is
- * called unknown.
+ * Discovers the server's API resources through aggregated discovery. The result is cached in a file for ten
+ * minutes, which saves most commands a request. The cache is refreshed before a name is reported as unknown.
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -13,23 +12,26 @@ export type { ApiResource };
 
 const maxAgeMs = 600_000;
 
-/** Answers "what does this word mean here?". */
+/** Resolves resource names and kinds to API resources. */
 export class Discovery {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #cacheFile: string | undefined;
-  /** Promises, so that callers at the same time share one answer. */
+  /** These hold promises, so that concurrent callers share one request. */
   #known: Promise<readonly ApiResource[]> | undefined;
   #fresh: Promise<readonly ApiResource[]> | undefined;
 
-  /** Without `cacheFile` every process asks the server. */
+  /** Without `cacheFile`, the discovery result is not cached on disk. */
   constructor(client: Client, clock: Clock, cacheFile?: string) {
     this.#client = client;
     this.#clock = clock;
     this.#cacheFile = cacheFile;
   }
 
-  /** What `word` stands for: plural, singular, short name, kind, each with `.group`; a category gives several. */
+  /**
+   * Resolves a plural, singular, short name or kind, optionally followed by `.group`. A category resolves to
+   * several resources.
+   */
   async named(word: string): Promise<ApiResource[]> {
     return this.#find(
       (resources) => nonEmpty(resourcesNamed(word, resources)),
@@ -37,12 +39,12 @@ export class Discovery {
     );
   }
 
-  /** Like `named`, for places where a category makes no sense: the first one. */
+  /** Like `named`, but returns only the first resource, for callers that cannot handle a category. */
   async one(word: string): Promise<ApiResource> {
     return (await this.named(word))[0]!;
   }
 
-  /** The resource of an object's apiVersion and kind. */
+  /** Returns the API resource for an apiVersion and kind. */
   async ofKind(apiVersion: string, kind: string): Promise<ApiResource> {
     return this.#find(
       (resources) => ofKind(apiVersion, kind, resources),
@@ -54,7 +56,10 @@ export class Discovery {
     return (this.#known ??= this.#readCache().then((cached) => cached ?? this.refresh()));
   }
 
-  /** Everything, asked for now (once per process). */
+  /**
+   * Fetches all resources from the server, bypassing the cache file. Sends the requests at most once per
+   * process.
+   */
   refresh(): Promise<readonly ApiResource[]> {
     this.#fresh ??= this.#fetch();
     this.#known = this.#fresh;
@@ -85,7 +90,7 @@ export class Discovery {
       const ageMs = this.#clock.now() - cached.fetchedAtMs;
       return ageMs >= 0 && ageMs < maxAgeMs ? cached.resources : undefined;
     } catch {
-      return undefined; // No cache, or one that cannot be read, is the same: ask the server.
+      return undefined; // Treat a missing or unreadable cache as a cache miss.
     }
   }
 
@@ -98,7 +103,7 @@ export class Discovery {
       await writeFile(draft, JSON.stringify(cache));
       await rename(draft, this.#cacheFile);
     } catch {
-      // A cache that cannot be written only costs the next command a request.
+      // Ignore write errors: without the cache, the next command only makes an extra request.
     }
   }
 }
@@ -126,7 +131,7 @@ interface ResourceDiscovery {
   subresources?: { subresource: string }[];
 }
 
-/** apidiscovery.k8s.io/v2 as a flat list. */
+/** Flattens an apidiscovery.k8s.io/v2 response into a list of resources. */
 export function resourcesOf(list: GroupDiscoveryList): ApiResource[] {
   return list.items.flatMap(({ metadata: { name: group = '' }, versions }) =>
     versions.flatMap(({ version, resources = [] }) =>

@@ -1,9 +1,9 @@
-/** Changes as people type them, after the objects that they are for: `job/web app=x tier-`. */
+/** Parses label and annotation changes from command-line arguments, such as `job/web app=x tier-`. */
 
-/** `null` removes the key. */
+/** The new value for each key. `null` removes the key. */
 export type KeyChanges = Record<string, string | null>;
 
-/** What looks like a change is one; the words before it name objects. */
+/** Splits arguments into changes (`key=value` or `key-`) and the remaining arguments, which name objects. */
 export function splitChanges(args: readonly string[]): { words: string[]; changes: KeyChanges } {
   const words: string[] = [];
   const changes: KeyChanges = {};

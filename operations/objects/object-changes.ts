@@ -1,4 +1,4 @@
-/** What people changed between two versions of an object, field by field. Pure. */
+/** Computes the field-by-field differences between two versions of an object. Pure functions. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
@@ -9,12 +9,15 @@ import { secretSizes } from './secret-sizes.ts';
 
 export interface Change {
   path: string;
-  /** Undefined: there was none. */
+  /** The previous value, or undefined if the field was not set. */
   before: unknown;
   after: unknown;
 }
 
-/** One for each field that differs; the status and what the server keeps are left out. Of Secrets, sizes stand for values. */
+/**
+ * Returns one change per differing field, ignoring status and server-managed metadata. Secret values are
+ * replaced by their sizes.
+ */
 export function changesBetween(before: AnyObject, after: AnyObject): Change[] {
   const changes = differences(contentOf(before), contentOf(after), '');
   return after.kind === 'Secret' ? changes.map(withoutSecrets) : changes;
@@ -44,10 +47,13 @@ function withoutSecrets({ path, before, after }: Change): Change {
   return { path, before: secretSizes(before), after: secretSizes(after) };
 }
 
-/** What is shown of the part that long values have in common. */
+/** The number of characters of common prefix to show before the point where two long values differ. */
 const commonLength = 10;
 
-/** `spec.replicas: 3 → 5`, on one line. Of longer values, so many characters from where they begin to differ. */
+/**
+ * Formats a change on one line, such as `spec.replicas: 3 → 5`. Long values are cut to `longest` characters,
+ * starting near the first difference.
+ */
 export function changeLine({ path, before, after }: Change, longest = 40): string {
   const texts = [textOf(before), textOf(after)] as const;
   const isLong = texts.some((text) => text.length > longest);

@@ -1,4 +1,4 @@
-/** Objects as they are (not as tables): by name, or all that selectors leave, in pages. */
+/** Fetches full objects (not tables), by name or by selectors, with pagination. */
 
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { GetParameters, ObjectKey } from '../../client/client.ts';
@@ -13,26 +13,26 @@ export interface Fetched {
   object: AnyObject;
 }
 
-/** Where an object is. */
+/** Identifies an object by its resource, namespace and name. */
 export interface Located {
   resource: ApiResource;
   key: ObjectKey;
 }
 
-/** Which objects of a resource. */
+/** Selects objects of one resource. */
 export interface ObjectQuery {
   resource: ApiResource;
-  /** Absent: all namespaces. */
+  /** If unset, all namespaces. */
   namespace?: string;
   name?: string;
   labelSelector?: string;
   fieldSelector?: string;
   pageSize?: number;
-  /** A past revision: what was there then. */
+  /** Read the objects as of a past store revision, or as of a timestamp (`@` followed by a number). */
   at?: string;
 }
 
-/** Parameters of a read at a past revision. */
+/** Returns the request parameters for reading at the query's past revision or time. */
 export function pastOf({
   at,
 }: ObjectQuery): Pick<GetParameters, 'resourceVersion' | 'resourceVersionMatch' | 'at'> {
@@ -42,7 +42,7 @@ export function pastOf({
     : { resourceVersion: at, resourceVersionMatch: 'Exact' };
 }
 
-/** The objects of a query, all pages of it. */
+/** Fetches all objects that match the query, following pagination. */
 export async function fetchObjects(
   { client }: Pick<ClusterAccess, 'client'>,
   query: ObjectQuery,
@@ -70,14 +70,17 @@ export async function fetchObjects(
   return fetched;
 }
 
-/** The objects of a command that takes names alone (describe may list, scale may not). Throws UsageError when one is missing. */
+/**
+ * Resolves the arguments of a command that requires object names, such as `scale`. Throws UsageError if a
+ * name is missing.
+ */
 export async function namedObjects(
   args: readonly string[],
   { discovery, namespace }: ClusterAccess,
 ): Promise<Located[]> {
   const targets = await parseTargets(args, discovery);
   return targets.flatMap(({ resource, names }) => {
-    if (names.length === 0) throw new UsageError(`say which ${resource.plural}: a name is missing`);
+    if (names.length === 0) throw new UsageError(`a name is missing: specify which ${resource.plural}`);
     const scope = resource.namespaced ? { namespace } : {};
     return names.map((name) => ({ resource, key: { ...scope, name } }));
   });
@@ -90,7 +93,10 @@ export interface SelectionOptions {
   allNamespaces?: boolean;
 }
 
-/** The objects a command acts on: those named, or those selected. Acting on all must be asked for. Throws UsageError. */
+/**
+ * Returns the objects that a command acts on, by name or by selector. Throws UsageError unless names, a
+ * selector or `--all` are given.
+ */
 export async function selectedObjects(
   targets: readonly Target[],
   session: ClusterAccess,
@@ -110,10 +116,10 @@ async function selectedOf(
   if (names.length > 0) {
     if (selects) throw new UsageError('names cannot be given together with -l, --field-selector or --all');
     if (allNamespaces)
-      throw new UsageError('an object cannot be named across all namespaces: name its namespace (-n)');
+      throw new UsageError('a name cannot be combined with --all-namespaces; specify the namespace with -n');
     return names.map((name) => ({ resource, key: { ...scope, name } }));
   }
-  if (!selects) throw new UsageError(`say which ${resource.plural}: names, -l SELECTOR or --all`);
+  if (!selects) throw new UsageError(`specify which ${resource.plural}: names, -l SELECTOR or --all`);
   const found = await fetchObjects(session, {
     resource,
     ...scope,

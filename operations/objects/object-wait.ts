@@ -10,14 +10,17 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface WaitOptions {
   clock: Clock;
-  /** Infinity waits for ever. */
+  /** The timeout. Infinity means no timeout. */
   timeoutMs: number;
   signal: AbortSignal;
-  /** Who waits for what, for the error: `condition Ready of job/web`. */
+  /** Describes the awaited state in the timeout error, such as `condition Ready of job/web`. */
   waitingFor: string;
 }
 
-/** `undefined` while the object does not exist. May throw (NotFound, not Gone: that means a stale version) to give up. */
+/**
+ * Receives the object, or `undefined` while it does not exist. It may throw to stop the wait, but must not
+ * throw Gone, which is treated as a stale resourceVersion and retried.
+ */
 export type Predicate<T> = (object: T | undefined) => boolean;
 
 export interface WaitTarget<T extends KubeObject> {
@@ -28,10 +31,13 @@ export interface WaitTarget<T extends KubeObject> {
 /** The pause between the end of a watch and the next list. */
 export const relistMs = 250;
 
-/** After these errors, a new list and watch can succeed. */
+/** The error reasons after which the list and watch are retried. */
 export const transientReasons = ['Expired', 'Gone', 'ServiceUnavailable', 'Timeout'] as const;
 
-/** Resolves with what made `predicate` true. Throws ApiError Timeout. With a timeout of 0 it looks once. */
+/**
+ * Waits until `predicate` is true, and returns the object. Throws ApiError Timeout. A timeout of 0 checks
+ * once.
+ */
 export async function waitForObject<T extends KubeObject>(
   client: Client,
   target: WaitTarget<T>,
@@ -59,7 +65,7 @@ export async function waitForObject<T extends KubeObject>(
   throw waitError(waitingFor, signal);
 }
 
-/** The error of a wait that timed out, or was interrupted if `signal` has aborted. */
+/** Returns the error for a wait that timed out, or that was interrupted by `signal`. */
 export function waitError(waitingFor: string, signal: AbortSignal): ApiError {
   return new ApiError(
     'Timeout',
@@ -85,7 +91,7 @@ export async function* listAndWatchObject<T extends KubeObject>(
     }))
       if (event.type !== 'BOOKMARK') yield event.type === 'DELETED' ? undefined : event.object;
   } catch (error) {
-    // The kind was deleted, and all its objects with it.
+    // NotFound means that the kind itself was deleted, along with all of its objects.
     if (hasReason(error, 'NotFound')) yield undefined;
     throw error;
   }

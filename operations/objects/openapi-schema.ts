@@ -1,4 +1,6 @@
-/** Reads the schemas of an OpenAPI v3 document: references followed, descriptions and types found. */
+/**
+ * Reads the schemas of an OpenAPI v3 document, resolving references to find fields, types and descriptions.
+ */
 import type { ApiResource } from './discovery.ts';
 
 export interface OpenApiSchema {
@@ -23,7 +25,7 @@ export interface SchemaField {
 
 const refPrefix = '#/components/schemas/';
 
-/** One document. */
+/** Looks up the schemas in one OpenAPI document. */
 export class SchemaReader {
   readonly #schemas: Record<string, OpenApiSchema>;
 
@@ -43,7 +45,7 @@ export class SchemaReader {
     );
   }
 
-  /** The fields of an object, of a list's items, or of a map's values. */
+  /** Returns the fields of an object, of a list's items, or of a map's values, sorted by name. */
   fields(schema: OpenApiSchema): SchemaField[] {
     const { properties = {}, required = [] } = this.#inner(schema);
     return Object.entries(properties)
@@ -51,14 +53,14 @@ export class SchemaReader {
       .sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  /** The schema of a field, of a map's values, or of a list's items. */
+  /** Returns the schema of the named field, or else of a map's values or a list's items. */
   member(schema: OpenApiSchema, name: string): OpenApiSchema | undefined {
     const { properties = {}, additionalProperties, items } = this.#resolved(schema);
     if (Object.hasOwn(properties, name)) return properties[name];
     return typeof additionalProperties === 'object' ? additionalProperties : items;
   }
 
-  /** kubectl's notation: `[]Container`, `map[string]string`, `Object`, `integer`. */
+  /** Returns the type name in kubectl's notation: `[]Container`, `map[string]string`, `Object`, `integer`. */
   typeName(schema: OpenApiSchema): string {
     const { type, items, additionalProperties } = this.#resolved(schema);
     const named = refOf(schema)?.split('.').at(-1);
@@ -76,7 +78,7 @@ export class SchemaReader {
     return this.#resolved(schema);
   }
 
-  /** The schema whose properties are meant: through references, lists and maps. */
+  /** Returns the innermost schema, after following references and unwrapping lists and maps. */
   #inner(schema: OpenApiSchema): OpenApiSchema {
     const found = this.#resolved(schema);
     if (found.items) return this.#inner(found.items);
@@ -93,7 +95,10 @@ export class SchemaReader {
   }
 }
 
-/** A reference stands alone, or in an `allOf` of one beside a description. */
+/**
+ * Returns the name of the referenced schema. A `$ref` is either direct, or wrapped in a single-item `allOf`
+ * so that it can have a description.
+ */
 function refOf({ $ref, allOf }: OpenApiSchema): string | undefined {
   const ref = $ref ?? (allOf?.length === 1 ? allOf[0]?.$ref : undefined);
   return ref?.startsWith(refPrefix) ? ref.slice(refPrefix.length) : undefined;

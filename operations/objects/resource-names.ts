@@ -1,6 +1,7 @@
 /**
- * What the words for resources mean: `jobs`, `job`, `gj`, `Job`, `jobs.gantry.dev`, `jobs.v1.gantry.dev`,
- * or a category such as `all`. Pure. Where two groups use one word, Gantry's own kind is meant.
+ * Resolves the resource names that users type: `jobs`, `job`, `gj`, `Job`, `jobs.gantry.dev`,
+ * `jobs.v1.gantry.dev`, or a category such as `all`. If two API groups share a name, Gantry's own kind wins.
+ * Pure functions.
  */
 
 import { names } from '../../api/kinds/names.ts';
@@ -9,17 +10,20 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 
-/** A resource as discovery tells it: a kind's names, and what can be done with it. */
+/** An API resource from discovery: its names, verbs and subresources. */
 export interface ApiResource extends Resource<AnyObject> {
   verbs: readonly string[];
   subresources: readonly string[];
 }
 
-/** The resources `word` stands for, best first; one, except for a category. Empty when unknown. */
+/**
+ * Returns the best matching resource for a name, or all members of a category. Returns an empty list for an
+ * unknown name.
+ */
 export function resourcesNamed(word: string, resources: readonly ApiResource[]): ApiResource[] {
   const wanted = word.toLowerCase();
   const [first] = resources.filter((resource) => isCalled(resource, wanted)).sort(byPreference);
-  // `cj` too, which only the other group has.
+  // Prefer Gantry's kind of the same name, even for a short name like `cj` that only the Kubernetes kind has.
   const own = wanted.includes('.') ? undefined : resources.find((each) => isOwnKind(each, first));
   if (first) return [own ?? first];
   const members = resources.filter(
@@ -33,17 +37,23 @@ function isOwnKind({ group, kind }: ApiResource, named: ApiResource | undefined)
   return group === names.Job.group && kind === named?.kind;
 }
 
-/** Perhaps of another version. */
+/** Returns whether two resources are the same kind, regardless of API version. */
 function isSameKind(left: ApiResource, right: ApiResource): boolean {
   return left.group === right.group && left.plural === right.plural;
 }
 
-/** Shows once more what is there in another form: in a category, that form is enough. */
+/**
+ * Returns whether the resource is only a view of another (Pods are a view of Tasks). Categories omit views to
+ * avoid duplicates.
+ */
 function isView({ group, plural }: ApiResource): boolean {
   return group === names.Pod.group && plural === names.Pod.plural;
 }
 
-/** `name`, `name.group` and `name.version.group` for each of its names. */
+/**
+ * Returns whether the text matches one of the resource's names, as `name`, `name.group` or
+ * `name.version.group`.
+ */
 function isCalled(resource: ApiResource, wanted: string): boolean {
   const dot = wanted.indexOf('.');
   const name = dot < 0 ? wanted : wanted.slice(0, dot);
@@ -81,7 +91,7 @@ export function unknownResource(word: string, resources: readonly ApiResource[])
   return new ApiError('NotFound', `the server has no resource type "${word}"${hint}`);
 }
 
-/** Says which part is wrong: the kind, or only its apiVersion. */
+/** Returns the error for an unknown kind, with a suggestion for the right kind or apiVersion. */
 export function unknownKind(apiVersion: string, kind: string, resources: readonly ApiResource[]): ApiError {
   const [sameKind] = resources.filter((resource) => resource.kind === kind).sort(byPreference);
   const guess = didYouMean(
@@ -95,7 +105,10 @@ export function unknownKind(apiVersion: string, kind: string, resources: readonl
   return new ApiError('NotFound', `the server has no kind "${kind}" in apiVersion "${apiVersion}"${hint}`);
 }
 
-/** How people are told of an object: `job/web`; foreign groups are named (`lease.coordination.k8s.io/n1`). */
+/**
+ * Formats an object's name for messages, such as `job/web`. Groups other than core and gantry.dev are
+ * included: `lease.coordination.k8s.io/n1`.
+ */
 export function shownName(resource: Pick<ApiResource, 'singular' | 'group'>, name: string): string {
   return `${shownType(resource)}/${name}`;
 }
@@ -104,7 +117,7 @@ export function shownType({ singular, group }: Pick<ApiResource, 'singular' | 'g
   return group === '' || group === 'gantry.dev' ? singular : `${singular}.${group}`;
 }
 
-/** `job.gantry.dev/web`: `-o name`, as kubectl prints and reads it. */
+/** Formats an object's name as `kubectl -o name` does, such as `job.gantry.dev/web`. */
 export function fullName({ singular, group }: Pick<ApiResource, 'singular' | 'group'>, name: string): string {
   return `${singular}${group === '' ? '' : `.${group}`}/${name}`;
 }

@@ -1,7 +1,7 @@
-/** What people are told of a Secret's data: how much there is, never what. */
+/** Redacts Secret data for display, showing only the size of each value. */
 import { isJsonObject } from '../../lib/json.ts';
 
-/** `data` as it is stored, base64 by key, or one value of it: each value as its size. */
+/** Replaces each base64 value with its decoded size. Accepts a Secret's `data` map or a single value. */
 export function secretSizes(data: unknown): unknown {
   if (isJsonObject(data))
     return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, secretSizes(value)]));

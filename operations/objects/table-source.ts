@@ -1,4 +1,4 @@
-/** Objects as the server's tables: lists in pages, single objects, and watches. */
+/** Fetches objects in the API server's Table format: paginated lists, single objects, and watches. */
 
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -11,7 +11,7 @@ export interface TableColumn {
   name: string;
   type: string;
   format?: string;
-  /** 0 is always shown, more only with `-o wide`. */
+  /** Columns with priority 0 are always shown. Others are shown only with `-o wide`. */
   priority?: number;
 }
 
@@ -27,7 +27,7 @@ export interface Table {
 }
 
 export interface Query extends ObjectQuery {
-  /** Rows carry the whole object instead of its metadata. */
+  /** Whether rows include the full object instead of only its metadata. */
   wholeObjects?: boolean;
 }
 
@@ -45,9 +45,9 @@ export async function fetchTable({ client }: { client: Client }, query: Query): 
   let from: string | undefined;
   do {
     const page = (await client.raw(pagePath(query, from), { accept: tableAccept })) as WireTable;
-    if (page.kind !== 'Table') throw new ApiError('NotAcceptable', 'the server did not answer with a table');
+    if (page.kind !== 'Table') throw new ApiError('NotAcceptable', 'the server did not respond with a Table');
     if (table.columns.length === 0) table.columns = page.columnDefinitions ?? [];
-    // Not push(...rows): thousands of arguments overflow the stack.
+    // Avoid push(...rows), because thousands of arguments overflow the stack.
     table.rows = table.rows.concat(page.rows ?? []);
     table.resourceVersion = page.metadata?.resourceVersion ?? table.resourceVersion;
     from = page.metadata?.continue || undefined;
@@ -64,7 +64,7 @@ function pagePath(query: Query, from: string | undefined): string {
     ...selectorsOf(query),
     includeObject,
     limit: pageSize > 0 ? pageSize : undefined,
-    // The pages after the first are of its revision anyway.
+    // The continue token already fixes the revision of later pages.
     ...(from === undefined ? pastOf(query) : { continue: from }),
   });
 }
@@ -77,14 +77,17 @@ function selectorsOf({ labelSelector, fieldSelector }: Query): Record<string, st
   return { labelSelector, fieldSelector };
 }
 
-/** A change of one object, as a row. */
+/** A watch event for one object, as a table row. */
 export interface RowEvent {
   type: 'ADDED' | 'MODIFIED' | 'DELETED';
   columns: TableColumn[];
   row: TableRow;
 }
 
-/** Changes after `resourceVersion`; ends when the server ends it. Throws ApiError Expired when the version is gone. */
+/**
+ * Yields the changes after `resourceVersion` until the server closes the watch. Throws ApiError Expired if
+ * that version was compacted.
+ */
 export async function* watchTable(
   { client }: { client: Client },
   query: Query,

@@ -97,9 +97,7 @@ describe('drain', () => {
     await runs('eyes', 'best-effort', 1, { type: 'PerNode' });
     await runs('web', 'production');
     expect((await drain('')).out).toBe(
-      'node/n1 cordoned\n' +
-        'default/web-0-0 evicted (production)\n' +
-        'node/n1 drained, but for what every node has: default/eyes-0-0\n',
+      'node/n1 cordoned\ndefault/web-0-0 evicted (production)\nnode/n1 drained; tasks of PerNode jobs remain: default/eyes-0-0\n',
     );
   });
 
@@ -186,7 +184,7 @@ describe('drain', () => {
     });
     expect({ code, out }).toEqual({
       code: 0,
-      out: 'node/n1 cordoned\ndefault/web-0-0 leaves when its stand-in is ready (production)\nnode/n1 drained\n',
+      out: 'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\nnode/n1 drained\n',
     });
     expect(err).toBe('default/web-0-0 waits: its stand-in web-0-1 is not ready: 1 node: too little cpu\n');
   });
@@ -196,9 +194,7 @@ describe('drain', () => {
     await addNode('n2');
     await runs('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
     expect((await drain('--deadline 30s')).out).toBe(
-      'node/n1 cordoned\n' +
-        'default/web-0-0 leaves when its stand-in is ready (production)\n' +
-        'default/web-0-0 deleted, for want of time (production)\nnode/n1 drained\n',
+      'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\ndefault/web-0-0 deleted to meet the deadline (production)\nnode/n1 drained\n',
     );
   });
 
@@ -207,7 +203,9 @@ describe('drain', () => {
     await runTask('bare', { containers: [container] });
     const refused = await drain('');
     expect(refused).toMatchObject({ code: 1, out: '' });
-    expect(refused.err).toContain('nothing would make these tasks anew: default/bare; --force ends them too');
+    expect(refused.err).toContain(
+      'no controller would recreate these tasks: default/bare; use --force to evict them anyway',
+    );
     expect((await line.gantry('get node n1')).out).not.toContain('SchedulingDisabled');
     expect((await drain('--force')).out).toContain('default/bare evicted (batch)\nnode/n1 drained\n');
   });

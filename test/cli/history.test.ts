@@ -70,7 +70,7 @@ test('history keeps a change on one line, from where it begins, and tells Secret
 
 test('undo to a version that is there already says so', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
-  expect((await line.gantry('undo job/web --to v1')).out).toBe('job/web is as it was then\n');
+  expect((await line.gantry('undo job/web --to v1')).out).toBe('job/web already matches that version\n');
 });
 
 test('undo takes back the last change, and again takes back that', async () => {
@@ -150,7 +150,7 @@ test('what the store has forgotten is on record: who did what, and how it went',
   expect((await line.gantry('undo job/kept --to v1')).code).toBe(0);
   expect((await client.get(Job, metadata)).spec.replicas).toBe(2);
   expect((await line.gantry('undo job/kept --to v9')).err).toBe(
-    'error: version v9 of job/kept is not remembered\n',
+    'error: version v9 of job/kept is not recorded\n',
   );
   expect((await line.gantry('undo job/kept --to yesterday')).code).toBe(2);
 });
@@ -196,7 +196,7 @@ test('what waits for its end has a line in history, and cannot be undone until i
   expect(await changesOf('cm/held')).toEqual(['deletion started', 'created']);
   expect(await line.gantry('undo cm/held')).toMatchObject({
     code: 1,
-    err: 'error: configmap/held is being deleted: undo that when it is gone\n',
+    err: 'error: configmap/held is being deleted; wait for the deletion to finish, then run undo again\n',
   });
   await line.cluster.client.patch(ConfigMap, metadata, {
     type: 'merge',

@@ -146,7 +146,7 @@ test('an update that the job controller has not seen yet cannot be promoted', as
   await line.cluster.client.patch(Job, key, { type: 'merge', body });
   expect(await line.gantry('rollout promote job/web')).toMatchObject({
     code: 1,
-    err: 'error: job/web waits for the job controller: try again\n',
+    err: 'error: the job controller has not observed the latest change to job/web yet; try again\n',
   });
 });
 

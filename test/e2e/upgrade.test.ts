@@ -67,7 +67,7 @@ it('a build that does not run leaves everything as it was', async () => {
   const broken = buildCalled('bbbbbbb', scratch);
   writeFileSync(join(broken, 'dist/nodeagent/main.js'), "throw new Error('not today');\n");
   const failed = server.run('upgrade', '--to', broken);
-  await expect(failed).rejects.toThrow(/up1 went back to the build before[\s\S]*not today/);
+  await expect(failed).rejects.toThrow(/up1 rolled back to the previous build[\s\S]*not today/);
   await eventually('both run the build before', async () =>
     (await versions()).every((build) => build === 'aaaaaaa'),
   );

@@ -42,5 +42,5 @@ it.each([
   const order = () =>
     upgradeOrder([node('a', 'old', { gantry: runs })], { servers: [], version: `${version}+new` });
   if (isAllowed) expect(names(order().others)).toEqual(['a']);
-  else expect(order).toThrow(`node a runs ${runs}: go to ${version}+new in steps of one minor version`);
+  else expect(order).toThrow(`node a runs ${runs}: upgrade to ${version}+new one minor version at a time`);
 });

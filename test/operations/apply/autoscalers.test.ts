@@ -34,7 +34,7 @@ it('the same replicas again, or none any more, take no tasks from an autoscaler'
   expect((await line.gantry('diff -f -', manifest(2))).code).toBe(0);
   expect(await line.gantry('apply -f -', manifest(2))).toMatchObject({
     out: 'deployment.apps/shop unchanged\n',
-    err: expect.stringContaining('keeps its 7 replicas, which autoscaler tide sets'),
+    err: expect.stringContaining('keeps its 7 replicas, because autoscaler tide manages them'),
   });
   expect([await applied(2, 'shop:2'), await applied(undefined, 'shop:3')]).toEqual([7, 7]);
   const { spec } = await line.cluster.client.get(Deployment, key);
@@ -62,10 +62,10 @@ it('why says what the autoscaler of a workload wants, or what stops it', async (
     });
   };
   const subject = 'autoscaler default/tide of deployment/shop';
-  expect((await line.gantry('why hpa/tide')).out).toBe(`${subject} has not looked at it yet\n`);
+  expect((await line.gantry('why hpa/tide')).out).toBe(`${subject} has not evaluated the workload yet\n`);
   await report([{ type: 'AbleToScale', status: 'True', reason: 'ScaleDownStabilized', message: 'it waits' }]);
   expect((await line.gantry('why hpa/tide')).out).toBe(
-    `${subject} wants 7 of 1 to 9 tasks\n  cpu: 12%/80% (what is, and what should be)\n  it waits\n`,
+    `${subject} wants 7 of 1 to 9 tasks\n  cpu: 12%/80% (current/target)\n  it waits\n`,
   );
   await report([
     { type: 'ScalingActive', status: 'False', reason: 'AmbiguousSelector', message: 'there are two' },

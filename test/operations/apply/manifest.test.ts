@@ -154,11 +154,11 @@ describe('manifests', () => {
     ['an alias that contains itself', `${job}extra: &a [*a]\n`, 'a.yaml:1:1: an alias contains itself'],
     ['a list as key', `${job}? [a, b]\n: c\n`, 'a.yaml:14:3: a key must be a string'],
     ['infinity', `${job}extra: .inf\n`, 'a.yaml:14:8: is not a finite number'],
-    ['text', 'hello\n', 'a.yaml:1:1: want an object'],
-    ['a list of texts', '- a\n- b\n', 'a.yaml:1:3: want an object'],
+    ['text', 'hello\n', 'a.yaml:1:1: expected an object'],
+    ['a list of texts', '- a\n- b\n', 'a.yaml:1:3: expected an object'],
     ['no apiVersion', 'kind: Job\nmetadata: {name: a}\n', 'a.yaml:1:1: apiVersion is missing'],
     ['no kind', 'apiVersion: v1\nmetadata: {name: a}\n', 'a.yaml:1:1: kind is missing'],
-    ['a kind that is a number', 'apiVersion: v1\nkind: 7\n', 'a.yaml:2:1: kind must be text'],
+    ['a kind that is a number', 'apiVersion: v1\nkind: 7\n', 'a.yaml:2:1: kind must be a string'],
     ['no metadata', 'apiVersion: v1\nkind: Job\n', 'a.yaml:1:1: metadata.name is missing'],
     [
       'no name',
@@ -168,23 +168,23 @@ describe('manifests', () => {
     [
       'a name that is a number',
       'apiVersion: v1\nkind: Job\nmetadata:\n  name: 123\n',
-      'a.yaml:4:3: metadata.name must be text: write "123" in quotes',
+      'a.yaml:4:3: metadata.name must be a string: write "123" in quotes',
     ],
     [
       'a name with a leading zero',
       'apiVersion: v1\nkind: Job\nmetadata:\n  name: 0123\n',
-      'must be text: write "0123" in quotes',
+      'must be a string: write "0123" in quotes',
     ],
     [
       'a comment of another language',
       '// mine\nkind: Job\n',
-      'a.yaml:1:1: want KEY: VALUE (comments begin with #)',
+      'a.yaml:1:1: expected KEY: VALUE (comments begin with #)',
     ],
     ['the fence of a web page', '```yaml\nkind: Job\n```\n', 'this line is Markdown, not YAML'],
     [
       'a no-break space',
       'apiVersion: v1\nkind:\u00a0Job\nmetadata: {name: a}\n',
-      'column 6 is the character U+00A0: write a space',
+      'column 6 contains the invisible character U+00A0: replace it with a space',
     ],
     [
       'metadata that is text',
@@ -209,7 +209,7 @@ describe('manifests', () => {
       const before = 'abcdefghi'[at];
       return `${name}: &${name} [${Array.from({ length: 9 }, () => `*${before}`).join(',')}]\n`;
     });
-    expect(failureOf(`${job}a: &a [x]\n${levels.join('')}`)).toContain('aliases repeat too much');
+    expect(failureOf(`${job}a: &a [x]\n${levels.join('')}`)).toContain('aliases are expanded too often');
   });
 
   it('bytes that are no text are refused with their line', () => {
