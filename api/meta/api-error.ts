@@ -1,10 +1,10 @@
 /**
- * The one error of Gantry, and the one table of its reasons.
+ * The API error type and the table of its reasons.
  *
- * Everything that can go wrong in a way a caller may want to tell apart is an `ApiError` with a reason
- * from `reasons`. Libraries throw it, edges translate it (HTTP status, exit code, task reason). Nothing
- * ever matches on message text. Reasons with a Kubernetes counterpart carry Kubernetes' word, so that
- * kubectl and client libraries treat them as they treat their own.
+ * Every failure that a caller may need to distinguish is an `ApiError` with a reason from `reasons`.
+ * Libraries throw it, and entry points translate it to an HTTP status, exit code or task reason. Callers
+ * match on the reason, never the message. Reasons use the Kubernetes name where one exists, so that kubectl
+ * and client libraries recognize them.
  */
 import { ExpectedError, messageOf } from '../../lib/errors.ts';
 
@@ -18,10 +18,14 @@ interface ReasonRow {
 
 export const reasons = {
   BadRequest: { status: 400, retryable: false, doc: 'The request itself is malformed.' },
-  Unauthorized: { status: 401, retryable: false, doc: 'No identity, or one that does not verify.' },
-  Forbidden: { status: 403, retryable: false, doc: 'The identity may not do this.' },
+  Unauthorized: {
+    status: 401,
+    retryable: false,
+    doc: 'The request has no credentials, or they are invalid.',
+  },
+  Forbidden: { status: 403, retryable: false, doc: 'The user does not have permission for this request.' },
   NotFound: { status: 404, retryable: false, doc: 'No such object or path.' },
-  MethodNotAllowed: { status: 405, retryable: false, doc: 'The resource does not have this verb.' },
+  MethodNotAllowed: { status: 405, retryable: false, doc: 'The resource does not support this verb.' },
   NotAcceptable: { status: 406, retryable: false, doc: 'None of the accepted media types can be served.' },
   AlreadyExists: { status: 409, retryable: false, doc: 'An object of that name exists.' },
   Conflict: {
@@ -29,31 +33,35 @@ export const reasons = {
     retryable: true,
     doc: 'The object changed since it was read: read it again and retry.',
   },
-  Gone: { status: 410, retryable: false, doc: 'The thing existed and will not come back.' },
+  Gone: { status: 410, retryable: false, doc: 'The resource existed but is permanently unavailable.' },
   Expired: {
     status: 410,
     retryable: true,
-    doc: 'The revision was compacted: list again and go on from there.',
+    doc: 'The revision was compacted: list again and resume from the new revision.',
   },
   RequestEntityTooLarge: { status: 413, retryable: false, doc: 'The body or object is over the size limit.' },
   UnsupportedMediaType: {
     status: 415,
     retryable: false,
-    doc: 'The body has a media type this resource does not take.',
+    doc: 'The media type of the request body is not supported for this resource.',
   },
   Invalid: {
     status: 422,
     retryable: false,
-    doc: 'The object breaks the rules of its kind; causes name the fields.',
+    doc: 'The object failed validation; the causes list the invalid fields.',
   },
   TooManyRequests: { status: 429, retryable: true, doc: 'Overloaded: retry after the given seconds.' },
-  InternalError: { status: 500, retryable: true, doc: 'A bug or an unforeseen state of this server.' },
+  InternalError: { status: 500, retryable: true, doc: 'The server hit a bug or an unexpected state.' },
   ServiceUnavailable: {
     status: 503,
     retryable: true,
-    doc: 'A part this request needs (the store, a node) cannot be reached.',
+    doc: 'A component that the request needs (the store or a node) is unreachable.',
   },
-  Timeout: { status: 504, retryable: true, doc: 'No answer in time; a write may or may not have happened.' },
+  Timeout: {
+    status: 504,
+    retryable: true,
+    doc: 'The request timed out; a write may or may not have been applied.',
+  },
   InsufficientStorage: {
     status: 507,
     retryable: true,
@@ -63,11 +71,11 @@ export const reasons = {
 
 export type Reason = keyof typeof reasons;
 
-/** One broken field: `field` is a path such as `spec.template.spec.containers[0].image`. */
+/** A validation error for one field. `field` is a path such as `spec.template.spec.containers[0].image`. */
 export interface Cause {
   field: string;
   message: string;
-  /** Kubernetes' machine word for the cause. */
+  /** The machine-readable Kubernetes cause type. */
   reason?:
     | 'FieldValueRequired'
     | 'FieldValueInvalid'
@@ -82,7 +90,7 @@ export interface Cause {
     | 'DisruptionBudget';
 }
 
-/** A list of one cause, or of none when nothing is said. */
+/** Returns a list with one field error, or an empty list if `message` is undefined or false. */
 export function causeIf(
   field: string,
   message: string | undefined | false,
@@ -101,7 +109,7 @@ export interface ErrorDetails {
   retryAfterSeconds?: number;
 }
 
-/** Kubernetes `v1.Status`, as every error answer looks on the wire. */
+/** The Kubernetes `v1.Status` object, which is the body of every error response. */
 export interface Status {
   kind: 'Status';
   apiVersion: 'v1';
@@ -157,7 +165,7 @@ export class ApiError extends ExpectedError {
   }
 }
 
-/** What is this error to us? Anything that is not an ApiError is an InternalError with its cause kept. */
+/** Converts any error to an ApiError. Other errors become an InternalError with the original as its cause. */
 export function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   return new ApiError('InternalError', messageOf(error), {}, error);
@@ -167,7 +175,7 @@ export function hasReason(error: unknown, ...wanted: Reason[]): error is ApiErro
   return error instanceof ApiError && wanted.includes(error.reason);
 }
 
-/** For a `catch` after a read of what may be gone. */
+/** A `catch` handler that turns NotFound into undefined and rethrows other errors. */
 export function undefinedIfNotFound(error: unknown): undefined {
   if (!hasReason(error, 'NotFound')) throw error;
 }

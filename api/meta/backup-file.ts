@@ -1,11 +1,11 @@
 /**
- * A backup as a file: all that a cluster's store holds at one revision, as lines of JSON, compressed with gzip.
+ * The backup file format: the contents of a cluster's store at one revision, as gzip-compressed JSON lines.
  *
  *   {"format":"gantry-backup","version":1,"cluster":"<uid>","time":"…","revision":42}
- *   ["/registry/gantry.dev/jobs/default/web","{…}"]          for each key, in order; what is no text ends in "base64"
- *   {"entries":1,"sha256":"…"}                               over all bytes before this line
+ *   ["/registry/gantry.dev/jobs/default/web","{…}"]   one per key, in order; binary values add "base64"
+ *   {"entries":1,"sha256":"…"}                        the checksum of all preceding bytes
  *
- * Invariant: a file without its last line, or with another sum, is no backup.
+ * Invariant: a file is rejected if its last line is missing or its checksum does not match.
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -17,13 +17,13 @@ import { ApiError } from './api-error.ts';
 const format = 'gantry-backup';
 const formatVersion = 1;
 const newline = 0x0a;
-/** Of the text; a cluster of that size has left its store's limits long behind. */
+/** The maximum uncompressed size of a backup, far above the size limit of the store. */
 const maxTextBytes = 4 * 1024 ** 3 - 1;
 
 export interface BackupHead {
   /** The uid of the namespace `kube-system`. */
   cluster: string;
-  /** When it was made, RFC 3339. */
+  /** When the backup was taken, in RFC 3339 format. */
   time: string;
   revision: number;
 }
@@ -37,11 +37,14 @@ export interface Backup extends BackupHead {
   entries: BackupEntry[];
 }
 
-/** The bytes of the file. Throws what `entries` throws; what came until then is no backup. */
+/**
+ * Streams the bytes of a backup file. If `entries` throws, the stream fails with that error and its output is
+ * not a valid backup.
+ */
 export function writeBackup(head: BackupHead, entries: AsyncIterable<BackupEntry>): AsyncIterable<Buffer> {
   const gzip = createGzip();
   pipeline(Readable.from(linesOf(head, entries)), gzip, () => {
-    // Whoever reads the stream gets the error.
+    // The consumer of the stream receives the error.
   });
   return gzip;
 }
@@ -63,7 +66,10 @@ async function* linesOf(head: BackupHead, entries: AsyncIterable<BackupEntry>): 
   yield line({ entries: count, sha256: sum.digest('hex') });
 }
 
-/** Throws ApiError BadRequest for what is no whole backup, or one of a later version. */
+/**
+ * Parses a backup file. Throws ApiError BadRequest if it is incomplete, corrupt or in an unsupported format
+ * version.
+ */
 export async function readBackup(file: Buffer): Promise<Backup> {
   const text = await textOf(file);
   const lastAt = text.lastIndexOf(newline, text.length - 2) + 1;
@@ -71,11 +77,13 @@ export async function readBackup(file: Buffer): Promise<Backup> {
   const head = parsed(text.subarray(0, Math.max(0, headEnd)));
   if (head['format'] !== format) throw notOne('it was not written by gantry backup');
   if (head['version'] !== formatVersion)
-    throw notOne(`it has version ${head['version']} of the format, and this program reads ${formatVersion}`);
+    throw notOne(
+      `it has format version ${head['version']}, but this build of Gantry supports only version ${formatVersion}`,
+    );
   const body = text.subarray(0, lastAt);
-  if (last['sha256'] === undefined) throw notOne('its end is missing');
+  if (last['sha256'] === undefined) throw notOne('it is truncated');
   if (last['sha256'] !== createHash('sha256').update(body).digest('hex'))
-    throw notOne('it was changed or damaged: its checksum is another');
+    throw notOne('its checksum does not match, so it was modified or corrupted');
   const { cluster, time, revision } = head as unknown as BackupHead;
   return { cluster, time, revision, entries: [...entriesIn(body, headEnd + 1)] };
 }
@@ -99,11 +107,11 @@ async function textOf(file: Buffer): Promise<Buffer> {
     return await promisify(gunzip)(file, { maxOutputLength: maxTextBytes });
   } catch (error) {
     const isCut = (error as NodeJS.ErrnoException).code === 'Z_BUF_ERROR';
-    throw notOne(isCut ? 'its end is missing' : `it is damaged (${(error as Error).message})`, error);
+    throw notOne(isCut ? 'it is truncated' : `it is damaged (${(error as Error).message})`, error);
   }
 }
 
-/** What is no object has no fields. */
+/** Parses a JSON line, returning an empty object if it is invalid. */
 function parsed(line: Buffer): Record<string, unknown> {
   try {
     return (JSON.parse(line.toString()) as Record<string, unknown> | null) ?? {};
@@ -113,5 +121,5 @@ function parsed(line: Buffer): Record<string, unknown> {
 }
 
 function notOne(why: string, cause?: unknown): ApiError {
-  return new ApiError('BadRequest', `the file is no whole backup: ${why}`, {}, cause);
+  return new ApiError('BadRequest', `the file is not a valid backup: ${why}`, {}, cause);
 }

@@ -1,4 +1,7 @@
-/** Conditions: what is true of an object right now, each with since when and why (Kubernetes' metav1.Condition). */
+/**
+ * Status conditions (Kubernetes' metav1.Condition): observations of an object's state, each with a transition
+ * time and a reason.
+ */
 import { timestamp } from './object-meta.ts';
 
 export interface Condition {
@@ -7,7 +10,7 @@ export interface Condition {
   /** When `status` last changed; RFC 3339. */
   lastTransitionTime?: string;
   lastHeartbeatTime?: string;
-  /** One CamelCase word for machines. */
+  /** A machine-readable reason for the status, as one CamelCase word. */
   reason?: string;
   message?: string;
   observedGeneration?: number;

@@ -24,7 +24,10 @@ export function valueAt(object: unknown, path: string): unknown {
   return value;
 }
 
-/** Longer words are no typing mistakes, and the search costs their length times that of every candidate. */
+/**
+ * Longer words get no suggestion: they are unlikely to be typos, and the cost of comparing them grows with
+ * their length.
+ */
 const maxWordLength = 64;
 
 /** The candidate closest to `word` (edit distance at most a third of its length), or undefined. */

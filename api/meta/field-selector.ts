@@ -1,6 +1,6 @@
 /**
- * Field selectors: `spec.nodeName=n1,status.phase!=Succeeded`. Which fields a kind offers is in its definition.
- * In a value, `\,`, `\=` and `\\` stand for a comma, an equals sign and a backslash.
+ * Field selectors, such as `spec.nodeName=n1,status.phase!=Succeeded`. Each kind's definition lists its
+ * selectable fields. In a value, `\,`, `\=` and `\\` escape a comma, an equals sign and a backslash.
  */
 import { ApiError } from './api-error.ts';
 
@@ -12,7 +12,10 @@ export interface FieldRequirement {
 
 const maxTerms = 64;
 
-/** Throws ApiError BadRequest for text that is no selector or names a field outside `supported`. */
+/**
+ * Parses a field selector. Throws ApiError BadRequest if it is malformed or names a field that is not in
+ * `supported`.
+ */
 export function parseFieldSelector(text: string, supported: ReadonlySet<string>): FieldRequirement[] {
   const terms = fieldTerms(text);
   if (terms.length > maxTerms)
@@ -20,7 +23,7 @@ export function parseFieldSelector(text: string, supported: ReadonlySet<string>)
   return terms.map((term) => parseTerm(term, supported));
 }
 
-/** Split at commas that have no backslash of their own before them. Where nothing stands between two, there is no term. */
+/** Splits a field selector at unescaped commas, dropping empty terms. */
 export function fieldTerms(text: string): string[] {
   const terms = text.split(/(?<=(?:^|[^\\])(?:\\\\)*),/);
   return terms.map((term) => term.trim()).filter((term) => term !== '');
@@ -39,7 +42,7 @@ function parseTerm(term: string, supported: ReadonlySet<string>): FieldRequireme
   if (!supported.has(field)) {
     throw new ApiError(
       'BadRequest',
-      `field label not supported: ${JSON.stringify(field)}; supported are ${[...supported].join(', ')}`,
+      `field label not supported: ${JSON.stringify(field)}; supported fields are ${[...supported].join(', ')}`,
     );
   }
   return { field, value: written.replace(/\\([\\,=])/g, '$1'), equal };

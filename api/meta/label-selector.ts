@@ -1,7 +1,7 @@
 /**
- * Label selectors: the text form of query parameters (`app=web,tier in (a,b),!old`) and the object form
- * of specs (`matchLabels`, `matchExpressions`), parsed to one list of requirements.
- * The lexer is linear in its input and knows no regular expressions of the user.
+ * Label selectors. Both the text form of query parameters (`app=web,tier in (a,b),!old`) and the object form
+ * of specs (`matchLabels`, `matchExpressions`) are parsed to a list of requirements. The lexer runs in linear
+ * time and never evaluates user-supplied regular expressions.
  */
 import { ApiError } from './api-error.ts';
 import { labelValueError, qualifiedNameError } from './names.ts';
@@ -64,7 +64,7 @@ export function requirementsOf({ matchLabels = {}, matchExpressions = [] }: Labe
   return [...equalities, ...matchExpressions];
 }
 
-/** The text form, with the keys in order. */
+/** Formats a selector in its text form, sorted by key. */
 export function formatLabelSelector(selector: LabelSelector): string {
   const requirements = requirementsOf(selector).sort((left, right) => (left.key < right.key ? -1 : 1));
   return requirements.map(formatRequirement).join(',');
@@ -85,7 +85,7 @@ function formatRequirement({ key, operator, values = [] }: Requirement): string 
   }
 }
 
-/** Parses the text form. Throws ApiError BadRequest naming the place where it stops making sense. */
+/** Parses the text form of a selector. Throws ApiError BadRequest with the position of a syntax error. */
 export function parseLabelSelector(text: string): Requirement[] {
   const lexer = new Lexer(text);
   const requirements: Requirement[] = [];
@@ -168,7 +168,7 @@ class Lexer {
     return this.take(word);
   }
 
-  /** The longest run of word characters; may be empty. */
+  /** Consumes and returns the longest run of word characters, which may be empty. */
   word(): string {
     const start = this.#at;
     while (this.#at < this.#text.length && wordCharacter.test(this.#text[this.#at] ?? '')) this.#at++;
@@ -178,10 +178,10 @@ class Lexer {
   }
 
   unexpected(wanted: string): ApiError {
-    const found = this.atEnd() ? 'it ended' : `found ${JSON.stringify(this.#text[this.#at])}`;
+    const found = this.atEnd() ? 'reached the end' : `found ${JSON.stringify(this.#text[this.#at])}`;
     return new ApiError(
       'BadRequest',
-      `label selector ${JSON.stringify(this.#text.slice(0, 200))}: wanted ${wanted} at character ${this.#at + 1}, but ${found}`,
+      `label selector ${JSON.stringify(this.#text.slice(0, 200))}: expected ${wanted} at character ${this.#at + 1}, but ${found}`,
     );
   }
 

@@ -86,7 +86,7 @@ it('says what is wrong with a file, or a place, and leaves nothing behind', asyn
   await line.gantry(['backup', file]);
   await writeFile(file, (await readFile(file)).subarray(0, -100));
   const cut = await line.gantry(['restore', file, '--yes']);
-  expect(cut).toMatchObject({ code: 1, err: 'error: the file is no whole backup: its end is missing\n' });
+  expect(cut).toMatchObject({ code: 1, err: 'error: the file is not a valid backup: it is truncated\n' });
   const nowhere = await line.gantry(['backup', join(directory, 'missing', 'a.backup')]);
   expect(nowhere).toMatchObject({ code: 2 });
   expect(nowhere.err).toMatch(/directory ".*" does not exist/);

@@ -1,4 +1,4 @@
-/** What workloads of Kubernetes show alike: counts and conditions of their status, and the wide columns of their tables. */
+/** Status fields, conditions and wide table columns shared by the Kubernetes workload kinds. */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { Column } from '../define-kind.ts';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
@@ -6,27 +6,30 @@ import type { PodTemplate } from './pod-template.ts';
 
 export const availabilityFields = {
   observedGeneration: optional(count('The generation of the spec that this status describes.')),
-  replicas: optional(count('Pods that exist and have not ended.')),
-  readyReplicas: optional(count('Pods that are ready.')),
-  availableReplicas: optional(count('Pods that have been ready long enough.')),
+  replicas: optional(count('The number of pods that have not terminated.')),
+  readyReplicas: optional(count('The number of ready pods.')),
+  availableReplicas: optional(count('The number of pods that have been ready for at least minReadySeconds.')),
 };
 
-/** Of workloads that keep ControllerRevisions. */
+/** The update strategy type of StatefulSets and DaemonSets. */
 export const updateTypeShape = withDefault(
-  oneOf(['RollingUpdate', 'OnDelete'], 'OnDelete: pods are replaced only by deleting them.'),
+  oneOf(
+    ['RollingUpdate', 'OnDelete'],
+    'How pods are updated. With OnDelete, a pod is replaced only when it is deleted.',
+  ),
   'RollingUpdate',
 );
 
 export const conditionsOfWorkload = list(
   closedObject({
-    type: text('CamelCase name of what is true or not.'),
-    status: oneOf(['True', 'False', 'Unknown'], 'Whether it holds.'),
-    lastUpdateTime: optional(time('When it was last written anew.')),
+    type: text('The type of the condition, in CamelCase.'),
+    status: oneOf(['True', 'False', 'Unknown'], 'The status of the condition: True, False or Unknown.'),
+    lastUpdateTime: optional(time('When the condition was last updated.')),
     lastTransitionTime: optional(time('When status last changed.')),
-    reason: optional(text('One CamelCase word for machines.')),
-    message: optional(text('For people.')),
+    reason: optional(text('A machine-readable reason for the status, as one CamelCase word.')),
+    message: optional(text('A human-readable explanation of the status.')),
   }),
-  'What is true of the object now.',
+  "The latest observations of the object's state.",
   { mapKeys: ['type'] },
 );
 

@@ -1,6 +1,6 @@
 /**
- * ControllerRevision (apps/v1): one version of a StatefulSet or DaemonSet, kept to go back to. `data` is the patch that
- * brings it back (controllers/workloads/revisions.ts).
+ * ControllerRevision (apps/v1): a revision of a StatefulSet or DaemonSet, retained for rollback. `data` is
+ * the patch that restores it (controllers/workloads/revisions.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -10,13 +10,15 @@ import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { count, kept, objectShape, optional } from '../shapes.ts';
 
-const description = 'A version of a workload, to go back to.';
+const description = 'A ControllerRevision is a revision of a workload, retained for rollback.';
 
 const controllerRevisionShape = objectShape(
   names.ControllerRevision,
   {
-    data: optional(kept('What the version is. Cannot be changed.')),
-    revision: count('Its number: the newest has the highest.', { maximum: Number.MAX_SAFE_INTEGER }),
+    data: optional(kept('The serialized state of the revision. Immutable.')),
+    revision: count('The revision number. The newest revision has the highest.', {
+      maximum: Number.MAX_SAFE_INTEGER,
+    }),
   },
   description,
 );
@@ -33,7 +35,7 @@ export const controllerRevisionKind = defineKind<ControllerRevision>({
     {
       name: 'Controller',
       type: 'string',
-      description: 'The workload it is of.',
+      description: 'The workload that owns the revision.',
       cell: (revision) => {
         const owner = controllerOf(revision);
         const group = owner?.apiVersion.split('/').slice(0, -1) ?? [];
@@ -43,7 +45,7 @@ export const controllerRevisionKind = defineKind<ControllerRevision>({
     {
       name: 'Revision',
       type: 'integer',
-      description: 'Its number.',
+      description: 'The revision number.',
       cell: ({ revision }) => revision,
     },
     ageColumn,

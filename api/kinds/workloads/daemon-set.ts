@@ -1,4 +1,7 @@
-/** DaemonSet (apps/v1): a pod on every node that fits. Its controller keeps a Job of type PerNode (controllers/daemon-set). */
+/**
+ * DaemonSet (apps/v1): runs a pod on every eligible node. Its controller (controllers/daemon-set) maintains a
+ * Gantry Job of type PerNode for it.
+ */
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
@@ -42,28 +45,38 @@ export interface DaemonSet extends KubeObject {
   };
 }
 
-const description = 'A pod on every node that fits, also on nodes that come later.';
+const description = 'A DaemonSet runs a pod on every eligible node, including nodes added later.';
 
 const updateStrategyShape = closedObject({
   type: updateTypeShape,
   rollingUpdate: optional(
     closedObject({
-      maxUnavailable: optional(intOrPercent('How many may be unavailable during an update; default 1.')),
-      maxSurge: optional(intOrPercent('How many nodes may have a second pod during an update; default 0.')),
+      maxUnavailable: optional(
+        intOrPercent(
+          'The number or percentage of pods that may be unavailable during an update. Defaults to 1.',
+        ),
+      ),
+      maxSurge: optional(
+        intOrPercent(
+          'The number or percentage of nodes that may run a second pod during an update. Defaults to 0.',
+        ),
+      ),
     }),
   ),
 });
 
 const statusShape = closedObject({
   observedGeneration: availabilityFields.observedGeneration,
-  desiredNumberScheduled: withDefault(count('Nodes that are to have a pod.'), 0),
-  currentNumberScheduled: withDefault(count('Those of them that have one.'), 0),
-  numberMisscheduled: withDefault(count('Nodes that have one, and are to have none.'), 0),
-  numberReady: withDefault(count('Nodes whose pod is ready.'), 0),
-  updatedNumberScheduled: optional(count('Nodes with a pod of the current template.')),
-  numberAvailable: optional(count('Nodes whose pod has been ready long enough.')),
-  numberUnavailable: optional(count('Nodes that are to have such a pod, and have none.')),
-  collisionCount: optional(count('How often the name of a revision was taken.')),
+  desiredNumberScheduled: withDefault(count('The number of nodes that should run a pod.'), 0),
+  currentNumberScheduled: withDefault(count('The number of nodes that should run a pod and do.'), 0),
+  numberMisscheduled: withDefault(count('The number of nodes that run a pod but should not.'), 0),
+  numberReady: withDefault(count('The number of nodes with a ready pod.'), 0),
+  updatedNumberScheduled: optional(count('The number of nodes whose pod matches the current template.')),
+  numberAvailable: optional(
+    count('The number of nodes whose pod has been ready for at least minReadySeconds.'),
+  ),
+  numberUnavailable: optional(count('The number of nodes that should run a pod but have no available one.')),
+  collisionCount: optional(count('The number of name collisions between revisions.')),
   conditions: optional(conditionsOfWorkload),
 });
 
@@ -84,7 +97,7 @@ export const daemonSetKind = defineKind<DaemonSet>({
         template: podTemplateShape,
         updateStrategy: withDefault(updateStrategyShape, {}),
         minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
-        revisionHistoryLimit: withDefault(count('How many old versions are kept to go back to.'), 10),
+        revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
       }),
       status: withDefault(statusShape, {}),
     },
@@ -93,15 +106,31 @@ export const daemonSetKind = defineKind<DaemonSet>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    counted('Desired', 'Nodes that are to have a pod.', (status) => status.desiredNumberScheduled),
-    counted('Current', 'Those of them that have one.', (status) => status.currentNumberScheduled),
-    counted('Ready', 'Nodes whose pod is ready.', (status) => status.numberReady),
-    counted('Up-to-date', 'Nodes with a pod of the template.', (status) => status.updatedNumberScheduled),
-    counted('Available', 'Nodes whose pod has been ready long enough.', (status) => status.numberAvailable),
+    counted(
+      'Desired',
+      'The number of nodes that should run a pod.',
+      (status) => status.desiredNumberScheduled,
+    ),
+    counted(
+      'Current',
+      'The number of nodes that should run a pod and do.',
+      (status) => status.currentNumberScheduled,
+    ),
+    counted('Ready', 'The number of nodes with a ready pod.', (status) => status.numberReady),
+    counted(
+      'Up-to-date',
+      'The number of nodes whose pod matches the current template.',
+      (status) => status.updatedNumberScheduled,
+    ),
+    counted(
+      'Available',
+      'The number of nodes whose pod has been ready for at least minReadySeconds.',
+      (status) => status.numberAvailable,
+    ),
     {
       name: 'Node Selector',
       type: 'string',
-      description: 'Labels of the nodes.',
+      description: 'The labels that a node must have to run a pod.',
       cell: ({ spec }) =>
         formatLabelSelector({ matchLabels: spec.template.spec.nodeSelector ?? {} }) || '<none>',
     },
@@ -139,7 +168,10 @@ function deadlineCauses({ spec }: DaemonSet): Cause[] {
   ];
 }
 
-/** A node has its new pod before the old one goes, or after. */
+/**
+ * Checks that exactly one of maxSurge and maxUnavailable is non-zero: a node's new pod starts either before
+ * or after its old one stops.
+ */
 function updateCauses({ spec: { updateStrategy } }: DaemonSet): Cause[] {
   const { maxUnavailable, maxSurge } = updateStrategy.rollingUpdate ?? {};
   if (updateStrategy.type !== 'RollingUpdate' || isZero(maxUnavailable) !== isZero(maxSurge)) return [];

@@ -1,6 +1,6 @@
 /**
- * Deployment (apps/v1): pods that are kept running and replaced step by step. Its controller keeps a Job of type Service in
- * step with it, and a ReplicaSet for each version (controllers/deployment).
+ * Deployment (apps/v1): replicated pods with rolling updates. Its controller (controllers/deployment) keeps a
+ * Gantry Job of type Service in sync with it, and a ReplicaSet for each revision.
  */
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
@@ -54,20 +54,28 @@ export interface Deployment extends KubeObject {
   };
 }
 
-const description = 'Pods that are kept running, and replaced step by step when their template changes.';
+const description = 'A Deployment keeps a number of pods running and rolls out changes to their template.';
 
 const strategyShape = closedObject({
   type: withDefault(
     oneOf(
       ['RollingUpdate', 'Recreate'],
-      'Whether old pods go step by step, or all before the first new one.',
+      'RollingUpdate replaces pods gradually. Recreate terminates all old pods before starting new ones.',
     ),
     'RollingUpdate',
   ),
   rollingUpdate: optional(
     closedObject({
-      maxUnavailable: optional(intOrPercent('How many may be unavailable during an update; default 25%.')),
-      maxSurge: optional(intOrPercent('How many additional pods may run during an update; default 25%.')),
+      maxUnavailable: optional(
+        intOrPercent(
+          'The number or percentage of pods that may be unavailable during an update. Defaults to 25%.',
+        ),
+      ),
+      maxSurge: optional(
+        intOrPercent(
+          'The number or percentage of additional pods that may run during an update. Defaults to 25%.',
+        ),
+      ),
     }),
   ),
 });
@@ -84,20 +92,24 @@ export const deploymentKind = defineKind<Deployment>({
         template: podTemplateShape,
         strategy: withDefault({ ...strategyShape, 'x-kubernetes-patch-strategy': 'retainKeys' }, {}),
         minReadySeconds: optional(count('Seconds a new pod must be ready before it counts as available.')),
-        revisionHistoryLimit: withDefault(count('How many old versions are kept to go back to.'), 10),
+        revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
         progressDeadlineSeconds: withDefault(
-          count('Seconds without a step forward after which it no longer counts as progressing.'),
+          count(
+            'The number of seconds without progress after which a rollout is reported as no longer progressing.',
+          ),
           600,
         ),
-        paused: optional(flag('If true, a changed template waits until it is false again.')),
+        paused: optional(
+          flag('If true, template changes are not rolled out until the Deployment is resumed.'),
+        ),
       }),
       status: withDefault(
         closedObject({
           ...availabilityFields,
-          updatedReplicas: optional(count('Pods of the current template.')),
-          unavailableReplicas: optional(count('Pods that are still missing for all to be available.')),
-          collisionCount: optional(count('Not used.')),
-          terminatingReplicas: optional(count('Pods that are ending.')),
+          updatedReplicas: optional(count('The number of pods that match the current template.')),
+          unavailableReplicas: optional(count('The number of desired pods that are not available.')),
+          collisionCount: optional(count('Accepted for Kubernetes compatibility; not used.')),
+          terminatingReplicas: optional(count('The number of terminating pods.')),
           conditions: optional(conditionsOfWorkload),
         }),
         {},
@@ -117,19 +129,19 @@ export const deploymentKind = defineKind<Deployment>({
     {
       name: 'Ready',
       type: 'string',
-      description: 'Ready pods out of all.',
+      description: 'The number of ready pods, out of the desired number.',
       cell: ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
     },
     {
       name: 'Up-to-date',
       type: 'integer',
-      description: 'Pods of the current template.',
+      description: 'The number of pods that match the current template.',
       cell: ({ status }) => status.updatedReplicas ?? 0,
     },
     {
       name: 'Available',
       type: 'integer',
-      description: 'Pods that have been ready long enough.',
+      description: 'The number of pods that have been ready for at least minReadySeconds.',
       cell: ({ status }) => status.availableReplicas ?? 0,
     },
     ageColumn,

@@ -1,6 +1,4 @@
-/**
- * The template of pods, which all workloads of Kubernetes have, its defaults, and the rules of their selectors.
- */
+/** The pod template shared by all Kubernetes workload kinds, with its defaults and selector validation. */
 import { isDeepStrictEqual } from 'node:util';
 import type { TObject, TSchema } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -18,7 +16,7 @@ const { spec: podSpecSchema } = (podSchema as TObject).properties as { spec: TSc
 
 export const podTemplateShape = closedObject(
   { metadata: withDefault(objectMetaShape, {}), spec: podSpecSchema },
-  { description: 'The template of every pod.' },
+  { description: 'The template from which pods are created.' },
 );
 
 export interface PodTemplate {
@@ -28,9 +26,9 @@ export interface PodTemplate {
 
 export const selectorShape = labelSelectorShape;
 
-/** As Kubernetes fills a template in, so that what was applied is found unchanged. */
+/** Applies the same template defaults as Kubernetes, so that reapplying a manifest shows no changes. */
 export function defaultPodTemplate({ metadata, spec }: PodTemplate): void {
-  // Go clients write null where nothing is said.
+  // Go clients send null for an unset creationTimestamp.
   delete metadata.creationTimestamp;
   spec.restartPolicy ??= 'Always';
   defaultPodSpec(spec);
@@ -42,7 +40,7 @@ interface Selecting {
   spec: { selector: LabelSelector; template: PodTemplate };
 }
 
-/** The rules of selectors: they find the pods of the template, and stay. */
+/** Checks that the selector is valid, matches the template's labels and has not changed. */
 export function selectorCauses({ kind, spec }: Selecting, old?: Selecting): Cause[] {
   const { selector, template } = spec;
   const causes = validateSelector(selector, 'spec.selector');
@@ -69,7 +67,7 @@ export function labelCauses(selector: LabelSelector, { metadata: { labels = {} }
   return [{ field: 'spec.template.metadata.labels', message }];
 }
 
-/** The rules of pods, for those that are made of the template. */
+/** Validates a template by the rules that apply to the pods created from it. */
 export function templateCauses({
   spec,
 }: {
@@ -80,8 +78,8 @@ export function templateCauses({
 }
 
 /**
- * The same for workloads that are stored as Kubernetes would store them: what it lets in, and no node here can do, is
- * said when a pod is made. A template that is there may stay.
+ * Validates a template as leniently as Kubernetes does. Features that Gantry nodes do not support are
+ * reported later, when a pod is created. An unchanged template is always accepted.
  */
 export function podTemplateCauses(workload: Templated, old?: Templated): Cause[] {
   const { template } = workload.spec;
@@ -93,7 +91,7 @@ interface Templated {
   spec: { template: PodTemplate };
 }
 
-/** Nothing in it breaks a rule that only nodes of Gantry have. */
+/** Returns a copy of the spec without the values that could fail Gantry-specific validation. */
 function withoutOwnRules(spec: Pod['spec']): Pod['spec'] {
   const lenient = ({
     workingDir: _,
@@ -105,7 +103,7 @@ function withoutOwnRules(spec: Pod['spec']): Pod['spec'] {
     ...rest,
     ...(image === undefined ? {} : { image: image.trim() }),
     ...(securityContext ? { securityContext: { ...securityContext, capabilities: undefined } } : {}),
-    // Any two that differ still do.
+    // Hex encoding makes every path valid while keeping distinct paths distinct.
     volumeMounts: volumeMounts?.map((mount) => ({
       ...mount,
       mountPath: `/${Buffer.from(mount.mountPath).toString('hex')}`,
@@ -126,7 +124,7 @@ interface Container {
   volumeMounts?: { mountPath: string }[] | undefined;
 }
 
-/** Services never end: what of Kubernetes' kinds is none has a controller that ends. */
+/** Requires restartPolicy Always, as Kubernetes does for long-running workloads. */
 export function alwaysRestarts({ spec }: { spec: { template: PodTemplate } }): Cause[] {
   const { restartPolicy } = spec.template.spec;
   return restartPolicy === 'Always'

@@ -1,6 +1,7 @@
 /**
- * ReplicaSet (apps/v1): one version of a Deployment, kept to go back to and to tell how many pods are of it. One that is
- * nobody's is a workload of its own, with a Job of type Service (controllers/deployment).
+ * ReplicaSet (apps/v1): one revision of a Deployment, retained for rollback and to count that revision's
+ * pods. A ReplicaSet without an owner is a workload in its own right, backed by a Gantry Job of type Service
+ * (controllers/deployment).
  */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -30,7 +31,7 @@ export interface ReplicaSet extends KubeObject {
   status: ReplicaStatus;
 }
 
-const description = 'A number of pods that are all alike: a version of a Deployment.';
+const description = 'A ReplicaSet is a set of identical pods, usually one revision of a Deployment.';
 
 export const replicaSetKind = defineKind<ReplicaSet>({
   ...names.ReplicaSet,

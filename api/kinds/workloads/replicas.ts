@@ -1,4 +1,4 @@
-/** What ReplicaSets, StatefulSets and ReplicationControllers have in common: a number of pods, and how many there are. */
+/** The replica count fields shared by ReplicaSets, StatefulSets and ReplicationControllers. */
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
@@ -28,8 +28,8 @@ export const replicaStatusShape = withDefault(
   closedObject({
     ...availabilityFields,
     replicas: withDefault(availabilityFields.replicas, 0),
-    fullyLabeledReplicas: optional(count('Pods that have all labels of the template.')),
-    terminatingReplicas: optional(count('Pods that are ending.')),
+    fullyLabeledReplicas: optional(count("The number of pods that have all of the template's labels.")),
+    terminatingReplicas: optional(count('The number of terminating pods.')),
     conditions: optional(conditionsOfWorkload),
   }),
   {},
@@ -45,19 +45,19 @@ export const replicaColumns: readonly Column<Replicated>[] = [
   {
     name: 'Desired',
     type: 'integer',
-    description: 'Pods there should be.',
+    description: 'The desired number of pods.',
     cell: ({ spec }) => spec.replicas,
   },
   {
     name: 'Current',
     type: 'integer',
-    description: 'Pods there are.',
+    description: 'The current number of pods.',
     cell: ({ status }) => status.replicas,
   },
   {
     name: 'Ready',
     type: 'integer',
-    description: 'Pods that are ready.',
+    description: 'The number of ready pods.',
     cell: ({ status }) => status.readyReplicas ?? 0,
   },
   ageColumn,

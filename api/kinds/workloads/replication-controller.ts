@@ -1,4 +1,4 @@
-/** ReplicationController (core/v1): what ReplicaSets were called first, with a selector of labels alone. */
+/** ReplicationController (core/v1): the predecessor of ReplicaSet, with an equality-based selector only. */
 import type { Cause } from '../../meta/api-error.ts';
 import { formatLabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -32,7 +32,7 @@ export interface ReplicationController extends KubeObject {
   status: ReplicaStatus;
 }
 
-const description = 'A number of pods that are all alike.';
+const description = 'A ReplicationController keeps a number of identical pods running.';
 
 export const replicationControllerKind = defineKind<ReplicationController>({
   ...names.ReplicationController,
@@ -42,7 +42,9 @@ export const replicationControllerKind = defineKind<ReplicationController>({
     {
       spec: closedObject({
         ...replicaFields,
-        selector: optional(atomic(stringMap('Labels of the pods; default: those of the template.'))),
+        selector: optional(
+          atomic(stringMap("The labels that select the pods. Defaults to the template's labels.")),
+        ),
         template: podTemplateShape,
       }),
       status: replicaStatusShape,

@@ -1,6 +1,7 @@
 /**
- * StatefulSet (apps/v1): pods that keep their names, `db-0`, `db-1`, …, and volumes of their own. Its controller keeps a
- * Job with an `identity` in step with it, and a ControllerRevision for each version (controllers/stateful-set).
+ * StatefulSet (apps/v1): pods with stable names (`db-0`, `db-1`, …) and their own volumes. Its controller
+ * (controllers/stateful-set) keeps a Gantry Job with `identity` in sync with it, and a ControllerRevision for
+ * each revision.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
@@ -69,9 +70,9 @@ export interface StatefulSet extends KubeObject {
   };
 }
 
-const description = 'Pods that keep their names and their volumes when they are replaced.';
+const description = 'A StatefulSet runs pods that keep their names and volumes when they are replaced.';
 
-/** As whoever writes one writes a claim. */
+/** The schema of a volume claim template, which is written like a complete PersistentVolumeClaim. */
 const claimShape = closedObject({
   apiVersion: withDefault(text('v1'), 'v1'),
   kind: withDefault(text('PersistentVolumeClaim'), 'PersistentVolumeClaim'),
@@ -90,16 +91,19 @@ export const statefulSetKind = defineKind<StatefulSet>({
         ...replicaFields,
         selector: selectorShape,
         template: podTemplateShape,
-        serviceName: optional(text('Headless service in whose domain the pods have their names.')),
+        serviceName: optional(text('The headless Service under whose domain the pods get their DNS names.')),
         podManagementPolicy: withDefault(
           oneOf(
             ['OrderedReady', 'Parallel'],
-            'OrderedReady: pods start one by one from the lowest, and end one by one from the highest.',
+            'With OrderedReady, pods start one at a time from the lowest ordinal and terminate from the highest. With Parallel, they do not wait for each other.',
           ),
           'OrderedReady',
         ),
         volumeClaimTemplates: optional(
-          list(claimShape, 'A claim for each pod, <name>-<pod>, that is kept when the pod is replaced.'),
+          list(
+            claimShape,
+            'Templates for per-pod claims, named <name>-<pod>, which are retained when a pod is replaced.',
+          ),
         ),
         persistentVolumeClaimRetentionPolicy: withDefault(closedObject(claimRetentionFields), {}),
         updateStrategy: withDefault(
@@ -107,27 +111,33 @@ export const statefulSetKind = defineKind<StatefulSet>({
             type: updateTypeShape,
             rollingUpdate: optional(
               closedObject({
-                partition: optional(count('Pods below this one keep their version. Default 0.')),
+                partition: optional(
+                  count('Pods with an ordinal below this value are not updated. Defaults to 0.'),
+                ),
                 maxUnavailable: optional(
-                  intOrPercent('How many may be unavailable during an update; default 1.'),
+                  intOrPercent(
+                    'The number or percentage of pods that may be unavailable during an update. Defaults to 1.',
+                  ),
                 ),
               }),
             ),
           }),
           {},
         ),
-        ordinals: optional(closedObject({ start: optional(count('Number of the first pod. Default 0.')) })),
-        revisionHistoryLimit: withDefault(count('How many old versions are kept to go back to.'), 10),
+        ordinals: optional(
+          closedObject({ start: optional(count('The ordinal of the first pod. Defaults to 0.')) }),
+        ),
+        revisionHistoryLimit: withDefault(count('The number of old revisions to retain for rollback.'), 10),
       }),
       status: withDefault(
         closedObject({
           ...availabilityFields,
           replicas: withDefault(availabilityFields.replicas, 0),
-          currentReplicas: optional(count('Pods of the version before the update.')),
-          updatedReplicas: optional(count('Pods of the version that is wanted.')),
-          currentRevision: optional(text('ControllerRevision of the version before the update.')),
-          updateRevision: optional(text('ControllerRevision of the version that is wanted.')),
-          collisionCount: optional(count('How often the name of a revision was taken.')),
+          currentReplicas: optional(count('The number of pods at currentRevision.')),
+          updatedReplicas: optional(count('The number of pods at updateRevision.')),
+          currentRevision: optional(text('The ControllerRevision that pods are being updated from.')),
+          updateRevision: optional(text('The ControllerRevision that pods are being updated to.')),
+          collisionCount: optional(count('The number of name collisions between revisions.')),
           conditions: optional(conditionsOfWorkload),
         }),
         {},
@@ -146,14 +156,14 @@ export const statefulSetKind = defineKind<StatefulSet>({
     {
       name: 'Ready',
       type: 'string',
-      description: 'Ready pods out of all.',
+      description: 'The number of ready pods, out of the desired number.',
       cell: ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
     },
     ageColumn,
     ...podColumnsOf<StatefulSet>().filter(({ name }) => name !== 'Selector'),
   ],
   strategy: {
-    // Pods carry it in labels, with more behind it.
+    // The name is limited to 52 characters because it appears, with a suffix, in pod label values.
     nameError: (name) => dnsLabelError(name, 52),
     applyDefaults: ({ spec }) => {
       defaultPodTemplate(spec.template);
@@ -192,7 +202,7 @@ function ownCauses({ spec: { updateStrategy, serviceName, template } }: Stateful
   return causes;
 }
 
-/** As that of a Job, it is chosen once. */
+/** Validates the run policy annotation, which is immutable like a Job's runPolicy. */
 function runPolicyCauses({ metadata }: StatefulSet, old: StatefulSet | undefined): Cause[] {
   const policyOf = (annotations: Record<string, string> = {}) =>
     annotations[runPolicyAnnotation] ?? usualRunPolicy;

@@ -1,4 +1,6 @@
-/** PodTemplate (core/v1): a template of pods that is kept for programs to read. Nothing is made of it. */
+/**
+ * PodTemplate (core/v1): a pod template stored for other programs to read. Gantry creates no pods from it.
+ */
 import { formatLabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { defineKind, nameColumn } from '../define-kind.ts';
@@ -11,7 +13,7 @@ export interface StoredTemplate extends KubeObject {
   template: PodTemplate;
 }
 
-const description = 'A template of pods, kept for programs to read.';
+const description = 'A PodTemplate stores a pod template for other programs to read.';
 
 export const podTemplateKind = defineKind<StoredTemplate>({
   ...names.PodTemplate,

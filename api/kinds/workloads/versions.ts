@@ -1,10 +1,13 @@
-/** How versions of workloads are marked. Apart from their kinds, so that clients need not load schemas. */
+/**
+ * The labels and annotations that identify workload revisions. Separate from the kinds so that clients need
+ * not load schemas.
+ */
 
-/** Annotation of a Deployment and of its ReplicaSets: the number of the version. */
+/** The annotation that holds the revision number of a Deployment and its ReplicaSets. */
 export const revisionAnnotation = 'deployment.kubernetes.io/revision';
 
-/** Label of pods, and of the ReplicaSet they are of. */
+/** The label that links pods to their ReplicaSet by a hash of the template. */
 export const podHashLabel = 'pod-template-hash';
 
-/** Annotation of versions: what people said of the change that led to them. */
+/** The annotation in which users describe the change that produced a revision. */
 export const changeCauseAnnotation = 'kubernetes.io/change-cause';

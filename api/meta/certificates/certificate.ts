@@ -1,6 +1,6 @@
 /**
- * Certificates: whom they are for, until when they are good, and how a process that runs takes over renewed ones. Files
- * are compared by what is in them, so it does not matter how they are replaced.
+ * Reads the subject and validity of certificates, and reloads renewed certificate files in a running process.
+ * Files are compared by content, so it does not matter how they are replaced.
  */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,26 +11,26 @@ import { Loop } from '../../../lib/loop.ts';
 import { ApiError } from '../api-error.ts';
 import { timestamp } from '../object-meta.ts';
 
-/** Milliseconds since the epoch. */
+/** The validity period of a certificate, in Unix milliseconds. */
 export interface Validity {
   fromMs: number;
   untilMs: number;
 }
 
 const dayMs = 86_400_000;
-/** So much earlier than they are made do certificates of ours begin, for machines whose clocks are behind. */
+/** How far Gantry backdates the certificates that it issues, to tolerate machines whose clocks are behind. */
 export const backdateMs = 5 * 60_000;
 
 const pemCertificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** One by one. */
+/** Splits a PEM bundle into its individual certificates. */
 export function certificatesIn(pem: string): string[] {
   return pem.match(pemCertificate) ?? [];
 }
 
 /**
- * What goes with the certificates that an authority signs, `pem` being its own file: it and all above it but the root, which
- * everybody has. Empty for a root.
+ * Returns the chain to append to certificates that a CA issues: every certificate in the CA's `pem` except
+ * the root, which clients already have. Empty for a root CA.
  */
 export function chainOf(pem: string): string {
   const isRoot = (each: X509Certificate): boolean => each.subject === each.issuer;
@@ -40,16 +40,16 @@ export function chainOf(pem: string): string {
     .join('');
 }
 
-/** Of the first certificate in a PEM text. Throws ApiError BadRequest when there is none. */
+/** Parses the first certificate in a PEM text. Throws ApiError BadRequest if there is none. */
 export function readCertificate(pem: string | Buffer): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {
-    throw new ApiError('BadRequest', `this is no certificate: ${messageOf(error)}`, {}, error);
+    throw new ApiError('BadRequest', `invalid certificate: ${messageOf(error)}`, {}, error);
   }
 }
 
-/** Empty when the subject has none. */
+/** Returns the subject's common name, or an empty string if it has none. */
 export function commonNameOf(certificate: X509Certificate): string {
   return [certificate.toLegacyObject().subject?.CN ?? ''].flat()[0] ?? '';
 }
@@ -58,31 +58,37 @@ export function validityOf({ validFrom, validTo }: Pick<X509Certificate, 'validF
   return { fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
 }
 
-/** When it is renewed by itself: two thirds of its life are over, which began when it was made. */
+/**
+ * Returns the time for automatic renewal: two thirds through the certificate's lifetime, counted from
+ * issuance.
+ */
 export function renewalMs({ fromMs, untilMs }: Validity): number {
   const allMs = untilMs - fromMs;
   return untilMs - (allMs > backdateMs ? allMs - backdateMs : allMs) / 3;
 }
 
-/** It should have been renewed: the last fifth of its life has begun, or its last thirty days. */
+/** Reports whether renewal is overdue: less than a fifth of the lifetime, and less than 30 days, remain. */
 export function isEnding({ fromMs, untilMs }: Validity, nowMs: number): boolean {
   return untilMs - nowMs < Math.min(30 * dayMs, (untilMs - fromMs) / 5);
 }
 
-/** `ends on 2031-12-22T19:00:00Z`, or `expired on …`. */
+/** Formats the expiry as `expires on 2031-12-22T19:00:00Z` or `expired on …`. */
 export function describeEnd({ untilMs }: Validity, nowMs: number): string {
-  return `${untilMs > nowMs ? 'ends' : 'expired'} on ${timestamp(untilMs)}`;
+  return `${untilMs > nowMs ? 'expires' : 'expired'} on ${timestamp(untilMs)}`;
 }
 
 export interface FollowedFiles<T> {
   name: string;
-  /** What is in them. */
+  /** Reads the current contents of the files. */
   read: () => Promise<T>;
-  /** What there was when they were read last. */
+  /** The contents that the caller has already loaded. */
   known: T;
-  /** Takes over what is new. When it throws, because not all have been replaced yet, it is asked again. */
+  /**
+   * Applies changed contents. If it throws, for example because only some files have been replaced yet, it is
+   * retried.
+   */
   onChange: (contents: T) => void;
-  /** Default: 30 s. */
+  /** The polling interval. Defaults to 30 seconds. */
   intervalMs?: number;
   clock: Clock;
   logger: Logger;
@@ -92,7 +98,10 @@ const longestPauseMs = 30_000;
 /** How often a process reads its certificate files. Each phase of a CA rotation waits this long. */
 export const rereadMs = 2000;
 
-/** The caller starts and stops it. */
+/**
+ * Returns a loop that polls files and calls `onChange` when they change. The caller starts and stops the
+ * loop.
+ */
 export function followFiles<T>(options: FollowedFiles<T>): Loop {
   const { name, read, known, onChange, intervalMs = longestPauseMs, clock, logger } = options;
   let current = known;
@@ -107,7 +116,7 @@ export function followFiles<T>(options: FollowedFiles<T>): Loop {
       if (isDeepStrictEqual(contents, current)) return;
       onChange(contents);
       current = contents;
-      logger.info({ files: name }, 'read anew');
+      logger.info({ files: name }, 'reloaded changed files');
     },
   });
 }

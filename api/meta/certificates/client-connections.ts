@@ -19,7 +19,9 @@ const cached = Symbol('client certificate');
 
 type CachingSocket = TLSSocket & { [cached]?: ClientCertificate | null };
 
-/** Read once per connection. Undefined unless a trusted CA signed it. */
+/**
+ * Returns the client certificate of a connection, cached per socket. Undefined unless a trusted CA signed it.
+ */
 export function certificateOf(socket: CachingSocket): ClientCertificate | undefined {
   if (socket[cached] === undefined) socket[cached] = socket.authorized ? readPeer(socket) : null;
   return socket[cached] ?? undefined;
@@ -56,7 +58,9 @@ export class ClientConnections {
     for (const [socket, certificate] of this.#open) if (isRefused(certificate)) socket.destroy();
   }
 
-  /** The server trusts these root CAs from now on: closes the connections that only a removed one vouched for. */
+  /**
+   * Replaces the trusted root CAs, and closes connections whose certificates chain only to a removed root.
+   */
   trust(bundle: string): void {
     const previous = this.#bundle;
     this.#bundle = bundle;

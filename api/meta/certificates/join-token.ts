@@ -1,9 +1,9 @@
 /**
- * Join tokens: all that a machine needs to become one of a cluster, in one string, `<id>.<secret>.<hash>`. The first two are
- * a bootstrap token of Kubernetes, by which the cluster knows the machine. The hash is of the public key of the cluster's
- * authority, by which the machine knows the cluster before it says anything to it.
+ * A join token, `<id>.<secret>.<hash>`, is all that a machine needs to join a cluster. The first two parts
+ * are a Kubernetes bootstrap token, which authenticates the machine. The third is the hash of the cluster
+ * CA's public key, with which the machine verifies the cluster before sending it any credentials.
  *
- * Errors never repeat what was given: it may hold a secret.
+ * Error messages never include the token, because it may contain a secret.
  */
 import { createHash, randomInt } from 'node:crypto';
 import { ApiError } from '../api-error.ts';
@@ -15,7 +15,7 @@ export interface BootstrapToken {
 }
 
 export interface JoinToken extends BootstrapToken {
-  /** SHA-256 of the authority's public key (SPKI), in base64url. */
+  /** The SHA-256 of the cluster CA's public key (SPKI), in base64url. */
   hash: string;
 }
 
@@ -24,7 +24,7 @@ const idLength = 6;
 const secretLength = 16;
 const hashLength = 43;
 const bootstrapShape = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
-const advice = '"gantry token create" makes one';
+const advice = 'run "gantry token create" to get one';
 
 export function createBootstrapToken(): BootstrapToken {
   return { id: randomWord(idLength), secret: randomWord(secretLength) };
@@ -34,18 +34,20 @@ function randomWord(length: number): string {
   return Array.from({ length }, () => letters[randomInt(letters.length)]).join('');
 }
 
-/** Undefined: the text is no token of this kind. */
+/** Parses an `<id>.<secret>` bootstrap token. Returns undefined if the text has another form. */
 export function readBootstrapToken(text: string): BootstrapToken | undefined {
   const [, id, secret] = bootstrapShape.exec(text) ?? [];
   return id === undefined || secret === undefined ? undefined : { id, secret };
 }
 
-/** `authorityPem`: the certificate of who signed the API server's. */
+/**
+ * Builds a join token. `authorityPem` is the certificate of the CA that signed the API server's certificate.
+ */
 export function joinTokenOf({ id, secret }: BootstrapToken, authorityPem: string): string {
   return `${id}.${secret}.${keyHashOf(authorityPem)}`;
 }
 
-/** Throws ApiError BadRequest, which says what the text is instead. */
+/** Parses a join token. Throws ApiError BadRequest with a hint about what the text may be instead. */
 export function readJoinToken(text: string): JoinToken {
   // Terminals and mail programs break long lines.
   const given = text.replace(/\s+/g, '');
@@ -55,27 +57,24 @@ export function readJoinToken(text: string): JoinToken {
   if (hash === '')
     throw new ApiError(
       'BadRequest',
-      `the join token ends before its third part, by which the cluster is known: is it cut off, or one of kubeadm? ${advice}`,
+      `the join token lacks its third part, the hash of the cluster CA, so it is truncated or is a kubeadm token; ${advice}`,
     );
   if (hash.length < hashLength)
     throw new ApiError(
       'BadRequest',
-      `the join token is cut off: ${hashLength - hash.length} letters are missing`,
+      `the join token is truncated: ${hashLength - hash.length} characters are missing`,
     );
   if (!/^[\w-]{43}$/.test(hash))
-    throw new ApiError(
-      'BadRequest',
-      'the join token has more or other letters at its end than it was made with',
-    );
+    throw new ApiError('BadRequest', 'the join token has extra or invalid characters at its end');
   return { ...token, hash };
 }
 
 function whatElse(given: string): string {
   if (given === '') return `the join token is empty; ${advice}`;
-  if (/^K10[0-9a-f]+::/.test(given)) return `this is a token of k3s, not a join token; ${advice}`;
-  if (given.startsWith('SWMTKN-')) return `this is a token of Docker Swarm, not a join token; ${advice}`;
-  if (given.startsWith('eyJ')) return `this is a token of an account, not a join token; ${advice}`;
-  return `this is no join token, which has the form <id>.<secret>.<hash>: is its beginning missing? ${advice}`;
+  if (/^K10[0-9a-f]+::/.test(given)) return `this is a k3s token, not a join token; ${advice}`;
+  if (given.startsWith('SWMTKN-')) return `this is a Docker Swarm token, not a join token; ${advice}`;
+  if (given.startsWith('eyJ')) return `this is an account token (JWT), not a join token; ${advice}`;
+  return `invalid join token: expected the form <id>.<secret>.<hash> (is its beginning missing?); ${advice}`;
 }
 
 export function keyHashOf(certificatePem: string): string {
@@ -83,7 +82,10 @@ export function keyHashOf(certificatePem: string): string {
   return createHash('sha256').update(key).digest('base64url');
 }
 
-/** Those of the certificates in `bundle` that the token vouches for, which are all that may be trusted; undefined: none. */
+/**
+ * Returns the certificates in `bundle` whose key matches the token's hash, or undefined if none does. Only
+ * these may be trusted.
+ */
 export function vouchedFor({ hash }: Pick<JoinToken, 'hash'>, bundle: string): string | undefined {
   const known = certificatesIn(bundle).filter((pem) => keyHashOf(pem) === hash);
   return known.length === 0 ? undefined : `${known.join('\n')}\n`;

@@ -1,4 +1,4 @@
-/** Which certificates a bundle of root CAs vouches for, judged by signatures alone. */
+/** Verifies certificate chains against a bundle of root CAs, checking only signatures. */
 import type { X509Certificate } from 'node:crypto';
 import { certificatesIn, readCertificate } from './certificate.ts';
 
@@ -6,7 +6,7 @@ export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate
   return certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey);
 }
 
-/** The roots of `bundle`, and those of `candidates` that are CAs under them. */
+/** Returns the root CAs of `bundle`, plus the candidates that are intermediate CAs under them. */
 export function trustedIssuers(bundle: string, candidates: Iterable<X509Certificate>): X509Certificate[] {
   const issuers = certificatesIn(bundle).map((pem) => readCertificate(pem));
   const left = new Set([...candidates].filter(({ ca }) => ca));
@@ -20,7 +20,7 @@ export function trustedIssuers(bundle: string, candidates: Iterable<X509Certific
   return issuers;
 }
 
-/** `chain`: PEM of a certificate, followed by its intermediate CAs. */
+/** Reports whether a PEM certificate, followed by its intermediate CAs, chains to a root in `bundle`. */
 export function isTrustedBy(chain: string, bundle: string): boolean {
   const [leaf, ...intermediates] = certificatesIn(chain).map((pem) => readCertificate(pem));
   return leaf !== undefined && trustedIssuers(bundle, intermediates).some((by) => isSignedBy(leaf, by));

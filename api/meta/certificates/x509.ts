@@ -1,6 +1,6 @@
 /**
- * @peculiar/x509, imported on first use: it costs more to load than all the rest of a starting process, and most starts
- * make no certificate. Keys are ECDSA P-256, PEM in PKCS#8.
+ * Loads @peculiar/x509 lazily: it takes longer to load than the rest of a process, and most processes never
+ * create a certificate. Keys are ECDSA P-256, encoded as PKCS#8 PEM.
  */
 import { randomBytes, webcrypto } from 'node:crypto';
 
@@ -11,7 +11,7 @@ export const keyAlgorithm = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 export const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' } as const;
 
 export async function loadX509(): Promise<X509> {
-  // It resolves its parts through decorators' metadata and fails without this.
+  // @peculiar/x509 resolves its dependencies through decorator metadata, and fails without this polyfill.
   await import('reflect-metadata');
   return import('@peculiar/x509');
 }
@@ -24,7 +24,7 @@ export async function privateKeyPem(x509: X509, keys: Keys): Promise<string> {
   return x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
 }
 
-/** 16 random bytes, positive and without a leading zero, as RFC 5280 wants them. */
+/** Returns a random 16-byte serial number that is positive and has no leading zero, as RFC 5280 requires. */
 export function serialNumber(): string {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;

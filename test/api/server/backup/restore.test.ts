@@ -281,9 +281,9 @@ it('refuses what is no whole backup before it touches anything', async () => {
     messages.push(body.message);
   }
   expect(messages).toEqual([
-    'the file is no whole backup: it was not written by gantry backup',
-    'the file is no whole backup: it was not written by gantry backup',
-    'the file is no whole backup: its end is missing',
+    'the file is not a valid backup: it was not written by gantry backup',
+    'the file is not a valid backup: it was not written by gantry backup',
+    'the file is not a valid backup: it is truncated',
   ]);
   expect((await server.get(`${core}/configmaps/late`)).status).toBe(200);
 });
