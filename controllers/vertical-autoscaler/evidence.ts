@@ -1,36 +1,39 @@
 /**
- * What is known of the use of a job's containers, and how long they were watched. Grows with every look of the controller;
- * time in which nothing was measured neither adds to it nor makes it fade. Pure.
+ * Accumulates the usage history of a job's containers and how long they have been observed. Each reconcile
+ * adds to the history. Periods without measurements neither add to it nor make it decay. Pure functions.
  */
 import { type Fading, type UsageForecast, withUses } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { MeasuredTasks } from './measured.ts';
 
 export interface ContainerEvidence {
-  /** How long it was watched. */
+  /** The total time for which the container has been observed. */
   seconds: number;
   cpu: UsageForecast;
   memory: UsageForecast;
 }
 
 export interface Evidence {
-  /** When something was measured first. */
+  /** The time of the first measurement. */
   sinceMs: number;
-  /** When it was last looked. */
+  /** The time of the latest update to this history. */
   atMs: number;
-  /** Tasks that were measured and ran to their end. */
+  /** The number of measured tasks that ran to completion. */
   runs: number;
   containers: Readonly<Record<string, ContainerEvidence>>;
 }
 
 const hourMs = 3600_000;
 
-/** A day's rhythm shows. Memory that is missing ends a container, so its peaks are kept for longer. */
+/**
+ * Decay half-lives. 24 hours captures daily usage patterns. Memory peaks decay more slowly, because too
+ * little memory gets a container OOM-killed.
+ */
 const fading: Record<'cpu' | 'memory', Fading> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
   memory: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 48 * hourMs },
 };
 
-/** Looks that are further apart saw less than the time between them. */
+/** The most observation time that one reconcile can add, however long ago the previous reconcile was. */
 export const longestLookMs = 300_000;
 
 export function withMeasured(
@@ -41,7 +44,8 @@ export function withMeasured(
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
   const { sinceMs, atMs } = before;
-  // Also when it is the clock that has jumped: peaks must not be forgotten at once.
+  // Do not decay the history over a longer gap. The gap may be a clock jump, which must not erase the peaks
+  // at once.
   const watched = paused(before, Math.max(atMs, nowMs - longestLookMs)).containers;
   const passedSeconds = Math.min(longestLookMs, Math.max(0, nowMs - atMs)) / 1000;
   const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerEvidence] => {
@@ -63,7 +67,7 @@ export function withMeasured(
   };
 }
 
-/** As if the time since it was last looked had not passed. */
+/** Advances the history's timestamps to `nowMs` without applying any decay. */
 export function paused({ containers, ...evidence }: Evidence, nowMs: number): Evidence {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [
     name,

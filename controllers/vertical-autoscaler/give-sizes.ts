@@ -1,4 +1,7 @@
-/** Carries out what decide.ts wants of running tasks. Each write stands on its own: what is left over, the next turn does. */
+/**
+ * Applies the resizes and moves that decide.ts plans for running tasks. Each write is independent, and the
+ * next reconcile handles any that remain.
+ */
 import { type Job, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -7,12 +10,12 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Events } from '../workloads/told-owner.ts';
 import type { Resize, SizingPlan } from './decide.ts';
 
-/** In one turn; each is some writes for the cluster. */
+/** The maximum number of resizes per reconcile, since each one causes several writes in the cluster. */
 const resizesPerTurn = 100;
 const resizesAtOnce = 10;
 
 export interface Outcome {
-  /** Why a task was not let have its size. */
+  /** The error message, if the API server rejected a resize. */
   refusal?: string;
   isMore: boolean;
 }
@@ -34,7 +37,7 @@ export async function giveSizes(job: Job, { resizes, move }: SizingPlan, context
     done += refusals.filter((problem) => problem === undefined).length;
   }
   if (done > 0) {
-    const message = `Gave ${done === 1 ? 'a task' : `${done} tasks`} the size that the work needs`;
+    const message = `Resized ${done === 1 ? '1 task' : `${done} tasks`} to match measured usage`;
     context.events.record(job, { type: 'Normal', reason: 'Resized', message });
   }
   if (move) await leave(job, move, context);
@@ -44,7 +47,10 @@ export async function giveSizes(job: Job, { resizes, move }: SizingPlan, context
   };
 }
 
-/** Gives why it was refused. A task that changed or went meanwhile is looked at again. */
+/**
+ * Resizes one task and returns the error message if the API server rejects the resize. A task that was
+ * changed or deleted in the meantime is left for the next reconcile.
+ */
 async function resize({ task, spec }: Resize, client: Context['client']): Promise<string | undefined> {
   try {
     const { uid, resourceVersion } = task.metadata;
@@ -62,16 +68,19 @@ async function resize({ task, spec }: Resize, client: Context['client']): Promis
   }
 }
 
-/** Its stand-in gets the size from the start, and a node with room for it. */
+/**
+ * Evicts a task so that its replacement starts with the recommended size on a node that has capacity for it.
+ */
 async function leave(job: Job, task: Task, { client, events }: Context): Promise<void> {
   const { name, uid } = task.metadata;
-  const why = 'its node has no room for what it needs';
+  const why = 'its node lacks capacity for the recommended resources';
   try {
     await evictTask(client, task, { reason: why, preconditions: { uid } });
-    const message = `Task ${name} moves: ${why}`;
+    const message = `Moving task ${name}: ${why}`;
     events.record(job, { type: 'Normal', reason: 'Moving', message });
   } catch (error) {
-    // Its budget has nothing left, or it is gone: later, or never.
+    // If a disruption budget blocks the eviction, a later reconcile retries it. If the task was deleted,
+    // there is nothing to do.
     if (!hasReason(error, 'TooManyRequests', 'Conflict', 'NotFound')) throw error;
   }
 }

@@ -1,12 +1,12 @@
 /**
- * Evidence as a short text in the status of its job, so that it survives the controller. Times are rounded, so that a
- * steady job has a steady text.
+ * Serializes the usage history to a compact string in the job's status, so that it survives a controller
+ * restart. Durations are rounded, so that the string stays stable for a job with steady usage.
  */
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import type { UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { ContainerEvidence, Evidence } from './evidence.ts';
 
-/** Peak, then bucket and time in turn. */
+/** A packed usage histogram: the peak, followed by pairs of bucket and weight. */
 type Packed = number[];
 
 interface Stored {
@@ -20,7 +20,7 @@ interface Restored {
   writtenMs: number;
 }
 
-/** Uses that took less than this part of the time are left out; the peak is told anyway. */
+/** Buckets with less than this fraction of the total weight are omitted. The peak is always stored. */
 const leastShare = 0.002;
 
 export function historyOf({ atMs, runs, containers }: Evidence): string {
@@ -31,7 +31,10 @@ export function historyOf({ atMs, runs, containers }: Evidence): string {
   return JSON.stringify({ at: atMs, runs, containers: Object.fromEntries(packed) });
 }
 
-/** Undefined when the text is none of this controller's. Counts as if it had just been written. */
+/**
+ * Restores the usage history from a recommendation, with no decay for the time since it was written. Returns
+ * undefined if the string is missing or malformed.
+ */
 export function evidenceOf({ history = '', since }: Recommendation, nowMs: number): Restored | undefined {
   const stored = parsed(history);
   if (!stored) return undefined;

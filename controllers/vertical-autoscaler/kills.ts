@@ -1,23 +1,26 @@
-/** Containers that the kernel ended for want of memory, and how much they would have needed at least. Pure. */
+/** Finds OOM-killed containers and estimates the minimum memory that they need. Pure functions. */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { ContainerStatus } from '../../api/kinds/tasks/task-schema.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 
 export interface Kill {
-  /** The same for the same end of a container. */
+  /** Identifies one OOM kill, so that it is counted only once. */
   key: string;
   container: string;
   atMs: number;
   bytes: number;
 }
 
-/** As Kubernetes' Vertical Pod Autoscaler has it: whichever is more. */
+/**
+ * After an OOM kill, memory is raised by 20% or 100 MiB, whichever is more, as in the Kubernetes Vertical Pod
+ * Autoscaler.
+ */
 const growth = 1.2;
 const leastGrowthBytes = 100 * 1024 ** 2;
 
 export function killsOf({ metadata, spec, status }: Task): Kill[] {
   const statuses = [status.containerStatuses ?? [], status.initContainerStatuses ?? []];
-  // For most tasks that is all there is to see.
+  // Fast path: most tasks have no OOM-killed container.
   if (!statuses.some((some) => some.some(wasKilled))) return [];
   return statuses.flat().flatMap((container) => {
     const ended = endOf(container);

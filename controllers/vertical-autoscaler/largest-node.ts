@@ -1,4 +1,7 @@
-/** The most that any node can give to tasks: what no task should ever ask more than. Summed up once a minute for all jobs. */
+/**
+ * Tracks the largest allocatable CPU and memory of any node, which caps every recommendation. The value is
+ * shared by all jobs and recomputed at most once a minute.
+ */
 import { Node } from '../../api/kinds/resources.ts';
 import { largerAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -9,7 +12,7 @@ export class LargestNode {
   #amounts: ResourceAmounts = {};
   #atMs = Number.NEGATIVE_INFINITY;
 
-  /** Nothing while there are no nodes. */
+  /** Returns the largest allocatable CPU and memory, or an empty object if there are no nodes. */
   of({ cache, clock }: Pick<ReconcileContext, 'cache' | 'clock'>): ResourceAmounts {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#atMs < freshMs) return this.#amounts;

@@ -1,9 +1,10 @@
 /**
- * What the tasks of a job used since the controller last looked, by container: from the usage that agents tell in the
- * tasks' status, which holds until they tell another. Pure.
+ * Collects each container's usage across a job's tasks since the previous reconcile. Agents report usage in
+ * each task's status, and a report applies until the next one. Pure functions.
  *
- *   cpu     how long which rate was used; now counts what 19 of 20 tasks exceed for less than half of the time
- *   memory  the peaks; now counts the highest
+ * - CPU: records how long each usage rate lasted. Current usage is the 95th percentile of the tasks' median
+ *   usage.
+ * - Memory: records each task's peak. Current usage is the highest peak.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
@@ -18,7 +19,7 @@ export interface Use {
 
 export interface Measured {
   times: Use[];
-  /** What counts as used now. */
+  /** The value that counts as the current usage. */
   peak: number;
 }
 
@@ -41,29 +42,40 @@ interface Told {
 type Usage = NonNullable<Task['status']['usage']>;
 type Quantiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
-/** More than this part of its limit means that it wants more: how much more, nobody knows. */
+/**
+ * A container that uses at least this fraction of its CPU limit is assumed to be throttled, so its real
+ * demand is higher by an unknown amount.
+ */
 const throttledShare = 0.95;
 const throttledGrowth = 1.5;
-/** Of tasks, by what they use now: a few of many that work more than the rest are no measure for all. */
+/**
+ * The percentile across tasks that defines current CPU usage, so that a few unusually busy tasks do not set
+ * the size for all.
+ */
 const usualShare = 0.95;
 
-/** The same usage is read at every look until the task tells another. */
+/**
+ * Caches parsed usage reports, because every reconcile reads the same report until the agent sends a new one.
+ */
 const parsed = new WeakMap<Quantiles, Told>();
 
 export interface MeasuredTasks {
   containers: ReadonlyMap<string, MeasuredContainer>;
-  /** Tasks that succeeded meanwhile. */
+  /** The number of tasks that succeeded during the measured period. */
   runs: number;
 }
 
 interface Gathered {
   cpu: Use[];
-  /** The cpu that each task wants now. */
+  /** The estimated current CPU demand of each task. */
   now: number[];
   memory: Use[];
 }
 
-/** Containers that were not measured are left out. `isNews`: whether a kill was not counted before. */
+/**
+ * Returns the usage per container during `span`, omitting containers without measurements. The last argument
+ * returns whether an OOM kill has not been counted yet.
+ */
 export function measuredUse(
   tasks: readonly Task[],
   span: Span,
@@ -107,7 +119,7 @@ function summedUp({ cpu, now, memory }: Gathered): MeasuredContainer {
   return { cpu: { times: cpu, peak: usual(now) }, memory: { times: memory, peak: highest } };
 }
 
-/** What one container of a task uses; undefined while that is not known. */
+/** Returns the reported usage of one of a task's containers, or undefined if none has been reported. */
 export function toldOf({ spec, status: { usage } }: Task, name: string): Told | undefined {
   if (!usage) return undefined;
   const own = usage.containers?.find((container) => container.name === name);
@@ -116,13 +128,16 @@ export function toldOf({ spec, status: { usage } }: Task, name: string): Told | 
   return isAlone && spec.containers[0]?.name === name ? amountsOf(usage) : undefined;
 }
 
-/** All but the init containers that end before the others start. */
+/** Returns the long-running containers: regular containers and sidecars, but not other init containers. */
 export function lastingContainers({ containers, initContainers = [] }: Task['spec']): readonly Container[] {
   const sidecars = initContainers.filter(({ restartPolicy }) => restartPolicy === 'Always');
   return sidecars.length === 0 ? containers : [...containers, ...sidecars];
 }
 
-/** A task that cannot be heard tells nothing; one that has ended since the last look tells its last words once. */
+/**
+ * Returns how many seconds of the span a task's usage report covers. An unreachable task contributes nothing.
+ * A task that terminated during the span contributes its final report once.
+ */
 function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
   const passed = (toMs - fromMs) / 1000;
   if (status.phase === 'Running') return passed;

@@ -1,6 +1,6 @@
 /**
- * What the controller knows of each job between two looks. A job it sees for the first time brings its history along; one
- * that a cron job made begins with what the run before it has learnt.
+ * Holds each job's usage history in memory between reconciles. The first time a job is observed, its history
+ * is restored from its status. A job created by a CronJob starts with the history of the previous run.
  */
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import { CronJob, type Job, type Task } from '../../api/kinds/resources.ts';
@@ -14,7 +14,7 @@ import { measuredUse } from './measured.ts';
 interface Known {
   uid: string | undefined;
   evidence: Evidence | undefined;
-  /** Kills before were counted by an earlier controller. */
+  /** OOM kills before this time were already counted by a previous leader. */
   sinceMs: number;
   kills: ReadonlySet<string>;
   refusal?: string;
@@ -37,13 +37,16 @@ export class Memory {
     this.#jobs.delete(key);
   }
 
-  /** Undefined while nothing was measured. */
+  /**
+   * Adds the tasks' latest usage to the job's history and returns the history, or undefined if nothing has
+   * been measured yet.
+   */
   look(key: string, job: Job, { jobs, tasks, nowMs }: Look): Evidence | undefined {
     const { uid } = job.metadata;
     const before = this.#jobs.get(key);
     const known = before && before.uid === uid ? before : remembered(job, jobs, nowMs);
     const isNews = (kill: Kill): boolean => !known.kills.has(kill.key) && kill.atMs >= known.sinceMs;
-    // At first, the usage that is told stands for as long as it was measured.
+    // With no history yet, count the reported usage over the longest allowed observation period.
     const fromMs = known.evidence?.atMs ?? nowMs - longestLookMs;
     const measured = measuredUse(tasks, { fromMs, toMs: nowMs }, isNews);
     const evidence = withMeasured(known.evidence, measured, nowMs);
@@ -73,7 +76,7 @@ function remembered(job: Job, jobs: ObjectReader<Job>, nowMs: number): Known {
   return { uid, evidence: restored.evidence, sinceMs: restored.writtenMs, kills };
 }
 
-/** Of the last run of the same cron job. */
+/** Returns the recommendation of the most recent job created by the same CronJob. */
 function inherited(job: Job, jobs: ObjectReader<Job>): Recommendation | undefined {
   const owner = controllerOf(job);
   if (owner?.kind !== CronJob.kind || owner.apiVersion !== job.apiVersion) return undefined;

@@ -1,13 +1,15 @@
 /**
- * From evidence to a recommendation (Autopilot, EuroSys'20; Kubernetes' Vertical Pod Autoscaler). Pure.
+ * Computes a resource recommendation from usage history, following Autopilot (EuroSys'20) and the Kubernetes
+ * Vertical Pod Autoscaler. Pure functions.
  *
- *   cpu     what 95 % of the time is enough, or what is used now
- *   memory  the highest peak, which is forgotten over days
+ * - CPU usage is the 95th percentile over time, or the current usage if that is higher.
+ * - Memory usage is the highest peak, which decays over several days.
+ * - lowerBound is usage + 10% and target is usage + 15%. upperBound is above target by a margin that shrinks
+ *   as the history grows.
  *
- *   lowerBound ≤ target ≤ upperBound   use + 10 %, use + 15 %, and what is above it by less than is known
- *
- * Invariants: within the bounds of the job, no more than the largest node has, and otherwise never below what is used now and
- * 5 %. What was recommended before stays until it is wrong by more than a few percent, so that nothing flaps.
+ * Invariants: a recommendation stays within the job's bounds and the size of the largest node, and is
+ * otherwise at least 5% above current usage. To prevent flapping, the previous recommendation is retained
+ * until it is off by more than a few percent.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type {
@@ -32,12 +34,15 @@ import { historyOf } from './history.ts';
 import { lastingContainers } from './measured.ts';
 
 export interface Circumstances {
-  /** What the namespace and the nodes let a container request. */
+  /**
+   * The minimum (`least`) and maximum (`most`) container requests that the namespace's LimitRanges and the
+   * node sizes allow.
+   */
   least: ResourceAmounts;
   most: ResourceAmounts;
-  /** Resources by whose use the number of tasks is scaled. */
+  /** The resources whose utilization drives the job's horizontal autoscaling. */
   scaledBy: readonly string[];
-  /** What the annotation of its workload says. */
+  /** The sizing options from the annotation on the job's Kubernetes workload. */
   resources?: JobResources | undefined;
   nowMs: number;
 }
@@ -48,15 +53,18 @@ const caution: Record<SizedResource, Caution> = {
 };
 const [margin, leastMargin] = [1.15, 1.1];
 const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 2 };
-/** Amounts are told in whole ones of these, with three digits. */
+/** Recommendations are rounded up to whole millicores and MiB, with three significant digits. */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
-/** So much less than the target does no harm: cpu is shared out, memory is not. */
+/** How far below the target a request can safely be. CPU is compressible, but memory is not. */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
-/** So much more than the target is not worth a change. */
+/** The minimum fraction by which a request may exceed the target before it is worth lowering. */
 const tolerated = 0.12;
 const runsPerDay = 10;
 const [daySeconds, leastDays] = [86_400, 1 / 1440];
-/** The recommendation stays while it differs from a fresh one by less: what is missing counts more than what is wasted. */
+/**
+ * Hysteresis thresholds, as ratios of the new recommendation to the current one. The threshold for increases
+ * is tighter, because too few resources is worse than waste.
+ */
 const kept = { missing: 1.045, wasted: 0.9, upper: 0.8 };
 
 interface Bounds {
@@ -71,7 +79,10 @@ interface Amounts extends Bounds {
   uncappedTarget: ResourceAmounts;
 }
 
-/** Undefined while too little is known; the same object as in the status when that still holds. */
+/**
+ * Returns the job's recommendation, or undefined if there is not enough data. Returns the existing status
+ * object if it is still valid.
+ */
 export function recommend(
   job: Job,
   evidence: Evidence,
@@ -113,7 +124,10 @@ export function recommend(
   };
 }
 
-/** A queue counts what the template requests: more of it could cost the job tasks. */
+/**
+ * Returns the template's requests as the upper limit for a queued job. The queue charges for these, so
+ * requesting more could reduce the number of admitted tasks.
+ */
 function countedFor({ resources }: Container): ResourceAmounts {
   return { cpu: 0, memory: 0, ...resourceAmounts(resources.requests) };
 }
@@ -168,7 +182,7 @@ function daysOf({ seconds }: ContainerEvidence, runs: number): number {
   return seconds / daySeconds + runs / runsPerDay;
 }
 
-/** Up, to three digits. */
+/** Rounds an amount up to three significant digits. */
 export function rounded(resource: SizedResource, amount: number): number {
   const whole = Math.ceil(amount / units[resource]);
   const step = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, whole))) - 2);
@@ -187,7 +201,7 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // A bound is exact.
+    // A recommendation that is capped by a bound must match that bound exactly, with no hysteresis.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * kept.upper;

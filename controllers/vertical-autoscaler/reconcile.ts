@@ -1,12 +1,13 @@
 /**
- * The right-size controller: follows what the tasks of each job use, recommends what they should request, and gives it to them
- * where the job says so.
+ * The vertical autoscaler. It tracks the usage of each job's tasks, recommends resource requests, and applies
+ * them if the job's mode is Auto.
  *
- *   usage in the tasks' status ─▶ evidence ─▶ status.recommendation ─▶ new tasks (controllers/job/task-template.ts)
- *                                                                  └─▶ running ones: tasks/resize, or a move
+ *   usage in task status ─▶ usage history ─▶ status.recommendation ─▶ new tasks (controllers/job/task-template.ts)
+ *                                                                └─▶ running tasks: in-place resize or a move
  *
- * What it learns is in memory, and in the status with each recommendation: a steady job costs no writes, and a new leader
- * goes on from there. It looks once a minute, and when a container was killed for want of memory.
+ * The history is held in memory and saved to the status only when the recommendation changes. A job with
+ * steady usage therefore causes no writes, and a new leader resumes from the saved history. Each job is
+ * reconciled once a minute, and whenever a container is OOM-killed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -33,10 +34,10 @@ import { requestableIn } from './requestable.ts';
 import { autoscalerIndex, scaledBy, targetsOf } from './scaled-by.ts';
 
 const lookMs = 60_000;
-/** While there is more to do than one turn does. */
+/** The requeue delay when work remains after a reconcile. */
 const soonMs = 2000;
 
-/** A kill is news when the container ended another way before. */
+/** Passes a task change if a container was OOM-killed and the container statuses have changed. */
 const whenKilled: Predicate<Task> = (change) => {
   const { containerStatuses = [] } = change.object.status;
   if (change.type === 'deleted' || !containerStatuses.some(wasKilled)) return false;
@@ -73,7 +74,7 @@ async function look(job: Job, context: ReconcileContext, known: Known): Promise<
   const { key, clock, random } = context;
   const { memory } = known;
   const isOver = isFinished(job);
-  // Nothing more is learnt of what had ended before this controller began.
+  // Skip jobs that finished before this controller started, since they have no new usage to record.
   if (isOver && !memory.knows(key)) return undefined;
   const tasks = context.cache(Task).ownedBy(job);
   const next = recommended(job, tasks, { context, known });
@@ -83,7 +84,8 @@ async function look(job: Job, context: ReconcileContext, known: Known): Promise<
   const written = isDeepStrictEqual(status, job.status)
     ? job
     : await writeStatus({ ...job, status }, context);
-  // Somebody else wrote the job meanwhile, which wakes nobody here.
+  // The status write conflicted. Status changes do not enqueue jobs in this controller, so requeue
+  // explicitly.
   if (!written) return { requeueAfterMs: soonMs };
   if (isOver || job.spec.resources?.mode === 'Off') {
     memory.forget(key);
@@ -94,13 +96,13 @@ async function look(job: Job, context: ReconcileContext, known: Known): Promise<
     events: toldOwner(context.events, job),
   });
   memory.setRefusal(key, refusal);
-  // Jobs that came at the same time are looked at one after the other.
+  // Add jitter, so that jobs created at the same time are not all reconciled at once.
   return { requeueAfterMs: isMore ? soonMs : lookMs * (0.9 + 0.2 * random.next()) };
 }
 
 const nothingToDo: SizingPlan = { resizes: [], waiting: [] };
 
-/** The job with what its status should recommend. */
+/** Returns the job with an up-to-date `status.recommendation`. */
 function recommended(
   job: Job,
   tasks: readonly Task[],
@@ -122,7 +124,7 @@ function recommended(
   return { ...job, status: { ...status, ...(recommendation ? { recommendation } : {}) } };
 }
 
-/** Undefined when the job changed or went meanwhile. */
+/** Writes the job's status. Returns undefined if the job was changed or deleted in the meantime. */
 async function writeStatus(job: Job, { client }: ReconcileContext): Promise<Job | undefined> {
   try {
     return await client.updateStatus(Job, job);

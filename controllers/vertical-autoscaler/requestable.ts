@@ -1,4 +1,7 @@
-/** What a container of a job can request at all: a size that no LimitRange lets in, or no node has, would keep new tasks away. */
+/**
+ * Computes the range of requests that a job's containers can use. A size that violates a LimitRange or
+ * exceeds every node would prevent new tasks from starting.
+ */
 import { type Job, LimitRange } from '../../api/kinds/resources.ts';
 import {
   largerAmounts,
@@ -8,7 +11,10 @@ import {
 } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 
-/** `largest`: the most that any node can give. */
+/**
+ * Returns the minimum and maximum container requests in the job's namespace. `largest` is the largest
+ * allocatable amount on any node.
+ */
 export function requestableIn(
   { metadata }: Job,
   largest: ResourceAmounts,

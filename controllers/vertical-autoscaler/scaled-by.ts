@@ -1,13 +1,14 @@
 /**
- * Resources by whose use the number of a job's tasks is scaled. Their requests are what the use is measured against: if they
- * followed it, the two would chase each other.
+ * Finds the resources whose utilization drives a job's horizontal autoscaling. Utilization is relative to
+ * requests, so the vertical autoscaler must not change those requests, or the two autoscalers would work
+ * against each other.
  */
 import { scaledShares } from '../../api/kinds/jobs/job-state.ts';
 import { HorizontalPodAutoscaler, type Job } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 
-/** Of autoscalers, by what they scale. */
+/** The name of the cache index of HorizontalPodAutoscalers by scale target. */
 export const autoscalerIndex = 'scales';
 
 export function targetsOf({ metadata, spec }: HorizontalPodAutoscaler): string[] {

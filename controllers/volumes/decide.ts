@@ -1,6 +1,7 @@
 /**
- * What becomes of claims and volumes beside what binds decide (api/server/binding/bind-claims.ts): their phases, which
- * volume a claim gets that names one, and when they may go. Pure.
+ * Decides the phases of PersistentVolumeClaims and PersistentVolumes, binds claims and volumes that name each
+ * other, and decides when they can be deleted. Binding during task scheduling is in
+ * api/server/binding/bind-claims.ts. Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
@@ -15,20 +16,23 @@ import {
 export type ClaimAction =
   | { do: 'release' }
   | { do: 'setStatus'; status: PersistentVolumeClaim['status'] }
-  /** The volume it names, or is named by, is free: it is to be the claim's. */
+  /** Bind the claim to this available volume, which either the claim names or which names the claim. */
   | { do: 'bind'; volume: PersistentVolume }
   | { do: 'tell'; reason: string; message: string; type: 'Normal' | 'Warning' };
 
 export interface ClaimFacts {
-  /** The volume it names. */
+  /** The volume named in the claim's spec.volumeName. */
   volume: PersistentVolume | undefined;
-  /** That volume was provisioned on a node that no longer exists. */
+  /** Whether the claim's volume was provisioned on a node that no longer exists. */
   isNodeGone: boolean;
-  /** Those that are kept for it by name. */
+  /** The volumes whose claimRef names this claim. */
   reserved: readonly PersistentVolume[];
-  /** A task that holds something of a node mounts it. */
+  /** Whether an active task that is bound to a node mounts the claim. */
   isUsed: boolean;
-  /** Its class makes volumes where tasks go. */
+  /**
+   * Whether the claim's StorageClass provisions a volume only when a task is scheduled
+   * (WaitForFirstConsumer).
+   */
   waitsForConsumer: boolean;
 }
 
@@ -64,15 +68,18 @@ const waitsForTask: ClaimAction = {
 
 function nobodyMakesIt({ spec }: PersistentVolumeClaim): ClaimAction {
   const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `no volume names this claim, and storage class ${named} makes none`;
+  const message = `no PersistentVolume is reserved for this claim (spec.claimRef), and storage class ${named} does not provision volumes`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }
 
-/** Why the data of a volume that still exists cannot be reached; undefined when it can. */
+/**
+ * Returns a message explaining why an existing volume's data is inaccessible, or undefined if the data is
+ * accessible.
+ */
 function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefined {
   const { metadata, spec } = volume;
   const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
-  if (isNodeGone) return `${place}, which no longer exists; join its machine again under that name`;
+  if (isNodeGone) return `${place}, which no longer exists; rejoin the machine under the same node name`;
   return isDataMissing(volume) ? `${place}, and that directory is missing; restore it` : undefined;
 }
 
@@ -83,7 +90,7 @@ function tellPhase({ spec }: PersistentVolumeClaim, phase: string, loss: string 
         do: 'tell',
         type: 'Warning',
         reason: 'ClaimLost',
-        message: loss ?? `volume ${spec.volumeName} is gone`,
+        message: loss ?? `PersistentVolume ${spec.volumeName} no longer exists`,
       },
     ];
   if (phase !== 'Bound') return [];
@@ -103,11 +110,15 @@ function claimStatus(
   return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };
 }
 
-/** It is nobody's, or kept for a claim of this name; and it is what is asked for. */
+/**
+ * Returns whether a volume can be bound to the claim: it is unclaimed or reserved for this claim's name, and
+ * its storage class, volume mode and access modes match.
+ */
 function isFreeFor({ metadata, spec }: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   const { claimRef, storageClassName = '', accessModes, volumeMode } = spec;
   const isKept = claimRef?.name === claim.metadata.name && claimRef.namespace === claim.metadata.namespace;
-  // With its uid, too: the claim may not have been written after its volume was.
+  // Also accept a claimRef with this claim's uid: an earlier bind may have updated the volume but not the
+  // claim.
   const isOwn = claimRef?.uid === undefined || claimRef.uid === claim.metadata.uid;
   return (
     metadata.deletionTimestamp === undefined &&
@@ -124,9 +135,9 @@ export type VolumeAction =
   | { do: 'drop'; finalizer: string };
 
 export interface VolumeFacts {
-  /** The very claim it is for exists. */
+  /** Whether the claim that the volume references exists with the same uid. */
   hasClaim: boolean;
-  /** Somebody can remove what is in it. */
+  /** Whether the volume's node exists, so that its agent can delete the data. */
   hasNode: boolean;
 }
 
@@ -139,7 +150,7 @@ export function decideVolume(
   if (deletionTimestamp !== undefined) {
     if (phase !== 'Bound' && finalizers.includes(volumeProtection))
       return [{ do: 'drop', finalizer: volumeProtection }];
-    // What is on a node that is no more is lost anyway.
+    // The node no longer exists, so no agent can delete the data and remove this finalizer.
     if (!hasNode && finalizers.join() === localVolumeFinalizer)
       return [{ do: 'drop', finalizer: localVolumeFinalizer }];
   }

@@ -1,6 +1,7 @@
 /**
- * The volume controllers: phases of claims and volumes, protection of what is in use, and the end of volumes
- * whose claims are gone. Nothing is let go on what a cache says alone.
+ * The PersistentVolume and PersistentVolumeClaim controllers. They update phases, protect claims and volumes
+ * that are in use, and reclaim volumes whose claims were deleted. Every release or deletion is confirmed with
+ * a live read, not just the cache.
  */
 import {
   Node,
@@ -24,7 +25,7 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
 
-/** Of tasks only whether they use claims counts. */
+/** Passes a task change only if the task has claims and starts or stops using them. */
 const whenItStopsUsing: Predicate<Task> = (change) =>
   claimKeysOf(change.object).length > 0 &&
   (change.type !== 'updated' || isUsing(change.old) !== isUsing(change.object));
@@ -86,7 +87,10 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
   });
 }
 
-/** A look at the cache, and before anything may go, at what is. */
+/**
+ * Returns whether any task uses the claim. If the cache shows none, confirms that with a live list before the
+ * claim can be deleted.
+ */
 async function isUsed(
   key: string,
   { metadata }: PersistentVolumeClaim,
@@ -98,7 +102,10 @@ async function isUsed(
   return (await client.list(Task, { namespace })).items.some(uses);
 }
 
-/** From its bind on: a task that waits may as well wait for a claim that is gone. */
+/**
+ * Returns whether a task is bound to a node and still active. An unscheduled task does not block the deletion
+ * of its claims.
+ */
 function isUsing({ spec, status }: Task): boolean {
   return spec.nodeName !== undefined && !isTerminal(status.phase);
 }
@@ -151,7 +158,10 @@ async function hasNode(volume: PersistentVolume, { cache, client }: Context): Pr
   return (await found(() => client.get(Node, { name }))) !== undefined;
 }
 
-/** A claim the cache does not know yet must not cost it its volume. */
+/**
+ * Returns whether the volume's claim exists. Falls back to a live read, so that a stale cache cannot cause
+ * the volume to be reclaimed.
+ */
 async function hasClaim(
   { spec: { claimRef } }: PersistentVolume,
   { cache, client }: Context,

@@ -1,4 +1,7 @@
-/** What a workflow wants at a moment: the steps to start, and its status. Pure. What a status says is over stays so. */
+/**
+ * Decides which steps of a workflow to start and computes its status. A step that the status records as
+ * finished stays finished. Pure functions.
+ */
 
 import type { WorkflowStep } from '../../api/kinds/jobs/workflow.ts';
 import type { Job, Workflow } from '../../api/kinds/resources.ts';
@@ -9,13 +12,13 @@ type StepStatus = NonNullable<Workflow['status']['steps']>[number];
 
 export interface WorkflowDecision {
   start: readonly WorkflowStep[];
-  /** As of after the start. */
+  /** The workflow's status after the steps in `start` have been started. */
   status: Workflow['status'];
-  /** When a workflow that is over is to be deleted. */
+  /** The time at which a finished workflow's TTL expires and it should be deleted. */
   expiresMs?: number;
 }
 
-/** `jobs` are its own. */
+/** Decides what to do for a workflow at `nowMs`. `jobs` are the jobs that the workflow owns. */
 export function decideWorkflow(workflow: Workflow, jobs: readonly Job[], nowMs: number): WorkflowDecision {
   const { spec, status } = workflow;
   const known = new Map(status.steps?.map((step) => [step.name, step]));
@@ -44,7 +47,7 @@ function statusOfJob(name: string, { status }: Job): StepStatus {
   return { name, phase: 'Failed', message: failed.message ?? '' };
 }
 
-/** Of a step without a job; Running when its time has come. */
+/** Returns the status of a step that has no job yet. The phase is Running if the step is ready to start. */
 function statusBefore(
   { name, after = [], when }: WorkflowStep,
   steps: ReadonlyMap<string, StepStatus>,

@@ -1,4 +1,4 @@
-/** The workflow controller: starts the job of each step whose turn has come. */
+/** The workflow controller. It creates the job for each step once the step's dependencies have finished. */
 import { isDeepStrictEqual } from 'node:util';
 import { workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -12,7 +12,9 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { decideWorkflow, jobNameOf } from './decide.ts';
 
-/** How far its tasks are is nothing to a workflow. */
+/**
+ * Filters out job updates that only report task progress. A workflow only needs to know when a job finishes.
+ */
 const whenItEnds: Predicate<Job> = (change) =>
   change.type !== 'updated' || isFinished(change.old) !== isFinished(change.object);
 
@@ -43,7 +45,7 @@ async function reconcileWorkflow(workflow: Workflow, context: Context): Promise<
   return ignoringChanges(() => client.delete(Workflow, metadata, { preconditions }));
 }
 
-/** Gives the errors of those that could not be started, by name. */
+/** Starts the given steps. Returns the errors of the steps that failed to start, by step name. */
 async function startSteps(
   workflow: Workflow,
   steps: readonly WorkflowStep[],
@@ -64,7 +66,10 @@ async function startSteps(
   return refusals;
 }
 
-/** False when it was started before. Throws ApiError Conflict when somebody else has a job of that name. */
+/**
+ * Creates a step's job. Returns false if the job was already created. Throws ApiError Conflict if a job with
+ * that name exists and this workflow does not own it.
+ */
 async function startStep(workflow: Workflow, step: WorkflowStep, client: Client): Promise<boolean> {
   const key = { namespace: workflow.metadata.namespace, name: jobNameOf(workflow, step) };
   const labels = { [workflowLabel]: workflow.metadata.name };
@@ -76,5 +81,5 @@ async function startStep(workflow: Workflow, step: WorkflowStep, client: Client)
     if (!hasReason(error, 'AlreadyExists')) throw error;
   }
   if (controllerOf(await client.get(Job, key))?.uid === workflow.metadata.uid) return false;
-  throw new ApiError('Conflict', `job ${key.name} exists and belongs to somebody else`);
+  throw new ApiError('Conflict', `job ${key.name} already exists and is not owned by this workflow`);
 }

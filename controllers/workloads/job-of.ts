@@ -1,8 +1,9 @@
 /**
- * The Job that runs the pods of a workload of Kubernetes: what a template of pods says, in a job's words. Pure.
+ * Builds the Gantry Job that runs the pods of a Kubernetes workload, converting the pod template to a task
+ * template. Pure functions.
  *
- * A pod means other things than a task that says the same: it has a network of its own where nodes can give one, and
- * the service account `default`.
+ * Pods have different defaults than tasks: a pod gets its own network if all nodes support that, and uses the
+ * `default` service account.
  */
 import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../api/kinds/jobs/job-labels.ts';
@@ -21,36 +22,42 @@ export { podHashLabel } from '../../api/kinds/workloads/versions.ts';
 type JobSpec = NonNullable<Draft<Job>['spec']>;
 type TaskSpec = Job['spec']['template']['spec'];
 
-/** Label of pods that have no ReplicaSet: of which ControllerRevision they are. */
+/** The label that identifies the ControllerRevision of a DaemonSet or StatefulSet pod. */
 export const revisionLabel = 'controller-revision-hash';
 
-/** What the job of a workload may be called: the second is for when somebody else has a job of the first. */
+/**
+ * Returns the two candidate names for a workload's Gantry Job. The second is used if an unrelated job already
+ * has the first.
+ */
 export function jobNamesOf({ kind, name }: { kind: string; name: string }): [string, string] {
   const first = jobNameOf(name);
   const suffix = `-${kind.toLowerCase()}`;
   return [first, `${first.slice(0, maxJobNameLength - suffix.length)}${suffix}`];
 }
 
-/** A long name, or one with dots, ends in a hash: two of them may begin alike. */
+/**
+ * Converts a workload name to a valid job name. A name that is too long or contains dots gets a hash suffix,
+ * so that similar names stay distinct.
+ */
 function jobNameOf(name: string): string {
   if (name.length <= maxJobNameLength && !name.includes('.')) return name;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
   return `${name.replaceAll('.', '-').slice(0, maxJobNameLength - 9)}-${hash}`;
 }
 
-/** What of `spec.update` the workload asks for by annotation. */
+/** Returns the job's `spec.update.follow` value, which a workload requests with an annotation. */
 export function followOf({ metadata }: KubeObject): { follow?: 'settings' } {
   return metadata.annotations?.[followAnnotation] === 'settings' ? { follow: 'settings' } : {};
 }
 
 export interface Wishes {
-  /** Whose the pods are. */
+  /** The workload that owns the pods. */
   workload: KubeObject;
-  /** Absent: one on every node. */
+  /** The number of pods. If unset, one pod runs on every node. */
   replicas?: number;
   update: JobSpec['update'];
   template: PodTemplate;
-  /** Whether every node can give tasks networks of their own. */
+  /** Whether every node can give tasks their own network. */
   haveNetworks: boolean;
 }
 
@@ -60,16 +67,20 @@ export function jobSpecOf({ workload, replicas, update, template, haveNetworks }
   return { ...size, update, template: taskTemplateOf(belongingTo(workload, template), haveNetworks) };
 }
 
-/** So that the pods of the template say whose they are (api/kinds/pods/pod-owner.ts). */
+/**
+ * Annotates the pod template with its workload, so that pods can report their owner (see
+ * api/kinds/pods/pod-owner.ts).
+ */
 export function belongingTo(workload: KubeObject, template: PodTemplate): PodTemplate {
   const annotations = { ...template.metadata.annotations, [workloadAnnotation]: workloadText(workload) };
   return { ...template, metadata: { ...template.metadata, annotations } };
 }
 
-/** What a template of pods means for tasks. */
+/** Converts a pod template to a task template. */
 export function taskTemplateOf({ metadata, spec }: PodTemplate, haveNetworks: boolean): JobSpec['template'] {
   const { securityContext = {}, dnsPolicy, nodeName, serviceAccount: _, ...rest } = withGates(spec);
-  // Which state of its settings a job has is not for templates of pods to say: nobody asks who wrote them.
+  // Strip the annotation that pins ConfigMap and Secret revisions. A pod template must not set it, because
+  // its author's permissions are not checked.
   const { labels = {}, annotations: { [settingsAnnotation]: _pins, ...annotations } = {} } = metadata;
   const placed = (taskSpec: TaskSpec): TaskSpec =>
     typeof nodeName === 'string' ? tiedTo(nodeName, taskSpec) : taskSpec;

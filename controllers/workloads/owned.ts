@@ -1,4 +1,4 @@
-/** Writes of what belongs to a workload of Kubernetes: its job, and what else it makes. */
+/** Creates and updates the objects that a Kubernetes workload owns: its Gantry Job and its revisions. */
 import { Job, type Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
@@ -8,10 +8,13 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { jobNamesOf, podHashLabel, revisionLabel } from './job-of.ts';
 
-/** What a Pod can say beyond a task has no effect. */
+/** Ignore Pod fields that tasks do not support, instead of rejecting the write. */
 const parameters = { fieldValidation: 'Ignore' } as const;
 
-/** Writes the job, or says of its owner why that cannot be. */
+/**
+ * Creates or updates the workload's Gantry Job. On failure, records a FailedCreate event on the workload and
+ * rethrows.
+ */
 export async function keepJob(
   owner: KubeObject,
   wanted: Parameters<typeof writeJob>[1],
@@ -20,7 +23,7 @@ export async function keepJob(
   try {
     await writeJob(owner, wanted, client);
   } catch (error) {
-    // What is in the way for a moment is tried again.
+    // Conflicts are transient and are retried without an event.
     if (!hasReason(error, 'Conflict'))
       events.record(owner, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
     throw error;
@@ -43,10 +46,16 @@ async function writeJob(
     if (await createOwned(owner, Job, { metadata: { name, namespace, ownerReferences }, spec }, client))
       return;
   }
-  throw new ApiError('AlreadyExists', `job ${jobNames[0]} exists and belongs to somebody else`);
+  throw new ApiError(
+    'AlreadyExists',
+    `job ${jobNames[0]} already exists and is not owned by this ${owner.kind}`,
+  );
 }
 
-/** False when there is one of that name that is somebody else's. What nobody has is taken over, as after an orphaning delete. */
+/**
+ * Creates an object for `owner`. Returns false if an unrelated object already has that name. An existing
+ * object without an owner, such as one left by an orphaning delete, is adopted.
+ */
 export async function createOwned<T extends KubeObject>(
   owner: KubeObject,
   resource: Resource<T>,
@@ -67,9 +76,13 @@ export async function createOwned<T extends KubeObject>(
   if (holder?.uid === owner.metadata.uid) return true;
   const isPredecessor = holder?.name === owner.metadata.name && holder.kind === owner.kind;
   if (isPredecessor && holder.apiVersion === owner.apiVersion) {
-    // The garbage collector is about to take it away: what comes after it has its name.
+    // The garbage collector is about to delete the old object. Retry afterwards, so that the new object gets
+    // the same name.
     const what = `${existing.kind} ${existing.metadata.name}`;
-    throw new ApiError('Conflict', `${what} is still there from an earlier ${owner.kind} of this name`);
+    throw new ApiError(
+      'Conflict',
+      `${what} from a deleted ${owner.kind} with the same name has not been garbage collected yet`,
+    );
   }
   if (holder) return false;
   if (!isOrphan(existing, draft)) return false;
@@ -78,7 +91,10 @@ export async function createOwned<T extends KubeObject>(
   return true;
 }
 
-/** Made for a workload once, that wanted the same type of job. A revision is never made for anything else. */
+/**
+ * Returns whether an ownerless object can be adopted. A job must have been created for a workload and have
+ * the same type. A revision always qualifies.
+ */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;
   if (spec === undefined) return true;

@@ -1,4 +1,4 @@
-/** How many pods a workload has, as its status counts them. */
+/** The pod counts that a workload reports in its status. */
 import type { TaskFacts } from '../job/task-facts.ts';
 
 export interface PodCounts {

@@ -1,6 +1,7 @@
 /**
- * Pods follow their labels, as in Kubernetes. One that its workload does not select any more is let go and replaced: so people
- * take a pod out of service to look at it. One of its job that has lost its owner is taken back.
+ * Keeps pod ownership consistent with labels, as Kubernetes does. A pod that no longer matches its workload's
+ * selector is released and replaced, which lets users take a pod out of service for debugging. A matching pod
+ * of the workload's job that has no owner is adopted again.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -15,18 +16,20 @@ import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/ob
 import type { Predicate, ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
-/** Tasks by the job that they were made for, whoever owns them. */
+/** The name of the cache index of tasks by the job that created them, regardless of their current owner. */
 export const madeForIndex = 'made-for';
 export const madeFor = ({ metadata, spec }: Task): string[] =>
   spec.job === undefined ? [] : [`${metadata.namespace}/${spec.job}`];
 
-/** What `settlePods` goes by. */
+/**
+ * Passes task updates that change the labels or the owner, which can cause a pod to be adopted or released.
+ */
 export const changesHands: Predicate<Task> = (change) =>
   change.type === 'updated' &&
   (!isDeepStrictEqual(change.object.metadata.labels, change.old.metadata.labels) ||
     controllerOf(change.object)?.uid !== controllerOf(change.old)?.uid);
 
-/** Those of no job that nobody owns, by namespace. */
+/** The name of the cache index, by namespace, of tasks that have no job and no owner. */
 export const orphansIndex = 'orphans';
 export const orphansOf = (task: Task): string[] =>
   task.spec.job === undefined && !controllerOf(task) ? [task.metadata.namespace ?? ''] : [];
@@ -37,7 +40,7 @@ export async function settlePods(
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,
 ): Promise<void> {
   const selects = selectorOf(workload);
-  // The name of a pod with an identity is taken until it is gone: another could not take its place.
+  // Never release StatefulSet pods: a released pod would keep its name, so no replacement could be created.
   if (!job || !selects?.(job.spec.template.metadata.labels) || job.spec.identity) return;
   const { namespace, name } = job.metadata;
   for (const task of cache(Task).by(madeForIndex, `${namespace}/${name}`)) {
@@ -49,14 +52,17 @@ export async function settlePods(
     const metadata = {
       resourceVersion,
       ownerReferences: isOwn ? others : [...others, ownerReference(job)],
-      // By it the job knows which names are taken.
+      // Keep the job name label, which the job controller uses to find the task names that are in use.
       labels: { [jobNameLabel]: name },
     };
     await ignoringChanges(() => client.patch(Task, task.metadata, { type: 'merge', body: { metadata } }));
   }
 }
 
-/** ReplicationControllers have the labels alone. */
+/**
+ * Returns a label matcher for the workload's selector. Also accepts the plain label map that
+ * ReplicationControllers use.
+ */
 export function selectorOf({
   spec,
 }: KubeObject & { spec?: unknown }): ((labels?: Labels) => boolean) | undefined {

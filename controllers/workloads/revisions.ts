@@ -1,6 +1,6 @@
 /**
- * The versions of a workload that has no ReplicaSets: a ControllerRevision for each template it has had, named, labelled
- * and numbered as `kubectl rollout history` and `undo` read them.
+ * Revision history for DaemonSets and StatefulSets. Each pod template gets a ControllerRevision with the
+ * name, labels and number that `kubectl rollout history` and `kubectl rollout undo` expect.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -17,7 +17,7 @@ export interface Versioned extends KubeObject {
   status: { collisionCount?: number };
 }
 
-/** The one that is of the owner's template now. */
+/** Returns the ControllerRevision that matches the owner's current pod template. */
 export function currentRevision(
   owner: Versioned,
   revisions: readonly ControllerRevision[],
@@ -26,7 +26,7 @@ export function currentRevision(
   return revisions.find((revision) => isDeepStrictEqual(asGoWrites(dataIn(revision)), data));
 }
 
-/** What a revision brings back. */
+/** Returns the pod template stored in a ControllerRevision. */
 export function templateOf(revision: ControllerRevision): PodTemplate {
   const { $patch: _directive, ...template } = dataIn(revision).spec.template;
   const { creationTimestamp: _never, ...metadata } = template.metadata as { creationTimestamp?: null };
@@ -36,13 +36,13 @@ export function templateOf(revision: ControllerRevision): PodTemplate {
 export interface Numbering<T extends Versioned> {
   resource: Resource<T>;
   revisions: readonly ControllerRevision[];
-  /** Where a revision says its hash. */
+  /** The label key that holds a revision's hash. */
   hashLabel: string;
 }
 
 /**
- * Sees to it that the newest revision is that of the owner's template: makes it, or gives an old one the next number.
- * Undefined when it had to write: that has an event, which brings the owner back.
+ * Ensures that the newest revision matches the owner's template, by creating a revision or renumbering an old
+ * one. Returns undefined after a write; the resulting watch event triggers another reconcile.
  */
 export async function newestRevision<T extends Versioned>(
   owner: T,
@@ -76,7 +76,7 @@ export async function newestRevision<T extends Versioned>(
   );
 }
 
-/** Deletes the oldest revisions beyond `revisionHistoryLimit`, of those that are not in use. */
+/** Deletes the oldest unused revisions beyond `revisionHistoryLimit`. */
 export async function dropOldRevisions(
   { spec }: Versioned,
   unused: readonly ControllerRevision[],
@@ -93,12 +93,15 @@ interface RevisionData {
   spec: { template: PodTemplate & { $patch: string } };
 }
 
-/** The strategic merge patch that brings the template back. */
+/** Returns a revision's data: the strategic merge patch that restores the pod template. */
 function dataOf({ spec }: Versioned): RevisionData {
   return asGoWrites({ spec: { template: { ...spec.template, $patch: 'replace' } } });
 }
 
-/** kubectl and Kubernetes' tests compare its bytes with their own: keys in order, and with what Go never leaves out. */
+/**
+ * Normalizes revision data to match Go's JSON output, with sorted keys and the empty fields that Go never
+ * omits. kubectl and the Kubernetes tests compare it byte for byte.
+ */
 function asGoWrites({ spec: { template } }: RevisionData): RevisionData {
   const { metadata, spec } = template;
   const withResources = <T extends object>(containers: readonly T[] | undefined) =>

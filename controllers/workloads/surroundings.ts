@@ -1,11 +1,11 @@
-/** What controllers of workloads look at beside their own objects. */
+/** Helpers for the related objects that workload controllers read: tasks and nodes. */
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import { Job, type Node, type Resource, type Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { KeyMapping } from '../../client/controller.ts';
 
-/** From a task to the owner of its job, where that is of this kind. */
+/** Maps a task to the key of the workload that owns its job, if that workload is of the given kind. */
 export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMapping<Task> {
   return ({ metadata: { namespace }, spec }, caches) => {
     const job = caches.cache(Job).get(`${namespace}/${spec.job}`);
@@ -14,7 +14,10 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
   };
 }
 
-/** Where one of the nodes has no networks to give, a pod could be stuck on it. */
+/**
+ * Returns whether every node can give tasks their own network. Otherwise, a pod that needs one could get
+ * stuck on a node that cannot.
+ */
 export function allGiveNetworks(nodes: readonly Node[]): boolean {
   return (
     nodes.length > 0 && nodes.every(({ status }) => isConditionTrue(status.conditions, taskNetworksCondition))

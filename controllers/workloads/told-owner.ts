@@ -1,14 +1,17 @@
-/** What happens to the job of a workload of Kubernetes is said of both: people look at what they wrote. */
+/**
+ * Records the events of a Gantry Job on its owning Kubernetes workload as well, because users look at the
+ * object that they created.
+ */
 import type { Job } from '../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 
 export type Events = Pick<EventRecorder, 'record'>;
 
-/** The workload of Kubernetes that a job was made for. */
+/** Returns a reference to the Kubernetes workload that owns the job, if any. */
 export function workloadOf(job: Job): KubeObject | undefined {
   const owner = controllerOf(job);
-  // A CronJob or Workflow has events of its own.
+  // Skip Gantry owners such as CronJob and Workflow, which record their own events.
   if (!owner || owner.apiVersion === job.apiVersion) return undefined;
   const { apiVersion, kind, name, uid } = owner;
   const { namespace } = job.metadata;

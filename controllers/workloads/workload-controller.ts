@@ -1,6 +1,7 @@
 /**
- * The controller of a workload of Kubernetes, but for what it does: it looks again when the workload's job, pods or versions
- * change, and the more pods there are, the more of their changes it takes at once. It writes the status when that is another.
+ * The shared scaffolding for Kubernetes workload controllers. It reconciles a workload when its job, pods or
+ * revisions change, batches changes for longer as the pod count grows, and writes the status if it has
+ * changed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';
@@ -23,24 +24,27 @@ interface Workload extends KubeObject {
 }
 
 export interface WorkloadContext extends ReconcileContext {
-  /** The one that keeps its pods, once it is there. */
+  /** The Gantry Job that runs the workload's pods, or undefined if it has not been created yet. */
   job: Job | undefined;
   nodes: readonly Node[];
-  /** Whether every node can give tasks networks of their own. */
+  /** Whether every node can give tasks their own network. */
   haveNetworks: boolean;
-  /** As the cache has them when it is called. */
+  /** Returns the current state of the workload's pods, read from the cache at the time of the call. */
   podFacts: () => TaskFacts[];
 }
 
 interface Work<T extends Workload> {
   name: string;
-  /** Kind of the versions it keeps. */
+  /** The kind that stores the workload's revisions: ReplicaSet or ControllerRevision. */
   versions?: Resource<KubeObject>;
-  /** From versions that nobody has to who takes them over. */
+  /** Maps an ownerless revision object to the workloads that can adopt it. */
   adopters?: KeyMapping<KubeObject>;
-  /** From tasks of no job of this kind to who looks after them all the same. */
+  /** Maps a task that belongs to no job to the workloads that own it or can adopt it. */
   others?: KeyMapping<Task>;
-  /** Gives the status; undefined when it is to stay. Not called for what is being deleted. */
+  /**
+   * Reconciles one workload and returns its new status, or undefined to leave the status unchanged. Not
+   * called for workloads that are being deleted.
+   */
   reconcile: (workload: T, context: WorkloadContext) => Promise<T['status'] | undefined>;
 }
 

@@ -40,9 +40,9 @@ test('why explains a job that its queue does not let in', async () => {
   const { code, out } = await line.gantry('why job/checkout');
   expect(code).toBe(0);
   expect(out).toMatch(
-    /^job default\/checkout is waiting: queue web lets in 5 of its tasks, 0 of the cpu 1 that all queues share is left/,
+    /^job default\/checkout is waiting: queue web admits 5 of the job's tasks, 0 of the cpu 1 that all queues share is left/,
   );
-  expect(out).toMatch(/if job default\/training ended +8 tasks/);
+  expect(out).toMatch(/if job default\/training finished +8 tasks/);
 });
 
 test('why reports that tasks of a job are refused, with or without a pending task', async () => {

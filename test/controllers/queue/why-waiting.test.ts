@@ -62,8 +62,8 @@ test('a limit that is reached: whose end, which limit, and which requests would 
     job('b', 'small', { cpu: '1', replicas: 1 }),
   ];
   expect(lines(settled([queue('small', { limit: { cpu: '2' } })], jobs), 'b')).toEqual([
-    'queue small lets in 0 of its tasks, 500m of its limit of cpu 2 is left',
-    'if job d/a ended: 1',
+    "queue small admits 0 of the job's tasks, 500m of the queue's limit of cpu 2 is left",
+    'if job d/a finished: 1',
     'if the limit of queue small were cpu 2500m: 1',
     'if each of its tasks requested cpu <= 500m: 1',
   ]);
@@ -76,8 +76,8 @@ test('nothing left to borrow: who lends, and what of its own would do', () => {
     job('guest', 'guest', { cpu: '1', replicas: 1 }),
   ];
   expect(lines(settled(queues, jobs), 'guest')).toEqual([
-    'queue guest lets in 0 of its tasks, 0 of the cpu 2 that all queues share is left',
-    'if job d/lender ended: 1',
+    "queue guest admits 0 of the job's tasks, 0 of the cpu 2 that all queues share is left",
+    'if job d/lender finished: 1',
     'if the guarantee of queue guest were cpu 1: 1',
   ]);
 });
@@ -89,7 +89,7 @@ test('a queue that is not there, or not for long', () => {
     priorityClasses: [],
     tasks: [],
   };
-  expect(lines(view, 'a')).toEqual(['there is no queue "typo"']);
+  expect(lines(view, 'a')).toEqual(['queue "typo" not found']);
   const doomed = queue('typo', {});
   doomed.metadata.deletionTimestamp = '2030-01-01T00:00:00Z';
   const message = 'queue typo is being deleted and admits no tasks';

@@ -69,7 +69,7 @@ describe('a reservation from now on', () => {
   test('that is larger than the cell is refused at once, and accepted when the cell has grown', async () => {
     await reserve({ count: 3 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'the cell has room for 2 of its 3 units even when it is empty',
+      'even an empty cluster has capacity for only 2 of 3 units',
     );
     await cell.createNode('n3');
     await untilReason('Kept');
@@ -206,7 +206,7 @@ test.each([
 ])('a reservation that no node could hold says why: %j', async (spec, lack) => {
   await reserve(spec);
   expect(messageOf(await untilReason('TooLarge'))).toBe(
-    `the cell has room for 0 of its 1 units even when it is empty: ${lack}`,
+    `even an empty cluster has capacity for only 0 of 1 units: ${lack}`,
   );
 });
 
@@ -224,7 +224,7 @@ test('a reservation that lacks a cordoned node says so, and is kept as soon as t
 
 test('a reservation whose units are refused says why, and is kept once it is mended', async () => {
   await reserve({ priorityClassName: 'urgent' });
-  expect(messageOf(await untilReason('NotAllowed'))).toMatch(/^a unit cannot be made: .*no PriorityClass/);
+  expect(messageOf(await untilReason('NotAllowed'))).toMatch(/^cannot create a unit: .*no PriorityClass/);
   await cell.cluster.client.patch(Reservation, key, { type: 'merge', body: { spec: production } });
   await untilReason('Kept');
 });
@@ -256,7 +256,7 @@ describe('a reservation in a cell with a pool', () => {
   test('is too large beyond all machines of the pool', async () => {
     await reserve({ count: 5 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'the cell has room for 4 of its 5 units even when it is empty and its pools have all their machines',
+      'even an empty cluster with all node pools at maximum size has capacity for only 4 of 5 units',
     );
   });
 

@@ -17,7 +17,7 @@ it('names what it is scaled by, and blames no bound for that', () => {
   expect(conditionOf(byCpu, 'RightSized')).toMatchObject({
     status: 'True',
     reason: 'ScaledByUse',
-    message: expect.stringContaining("keep the template's cpu,"),
+    message: expect.stringContaining("keep the template's cpu request because"),
   });
   expect(conditionOf(sizedWith(['cpu', 'memory'], byCpu), 'RightSized')?.message).toContain(
     'cpu and memory,',

@@ -92,7 +92,7 @@ test('a step whose name somebody else has says so and waits; the others go on', 
   const steps = async () => (await cluster.client.get(Workflow, key)).status.steps;
   await cluster.until(steps);
   expect(await steps()).toEqual([
-    { name: 'a', phase: 'Waiting', message: 'job wf-a exists and belongs to somebody else' },
+    { name: 'a', phase: 'Waiting', message: 'job wf-a already exists and is not owned by this workflow' },
     { name: 'b', phase: 'Running' },
     { name: 'c', phase: 'Waiting' },
   ]);
