@@ -60,7 +60,7 @@ describe('a cron job', () => {
     expect(decide('Allow')).toMatchObject({ startMs: at('01:00:00'), replaced: [] });
     expect(decide('Replace')).toMatchObject({ startMs: at('01:00:00'), replaced: [running] });
     expect(decide('Forbid').startMs).toBeUndefined();
-    expect(decide('Forbid').skipped?.message).toContain('waits for backup-1');
+    expect(decide('Forbid').skipped?.message).toContain('is waiting for job backup-1');
     expect(decide('Forbid').active).toEqual([running]);
   });
 

@@ -101,5 +101,5 @@ test('of a page that a task answers with in place of metrics, one line is told',
   const { signal } = new AbortController();
   const context = { key: 'default/web', clock: new VirtualClock(), signal, client: { stream } };
   const reader = new ToldMetrics().reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
-  await expect(reader({ name: 'load' })).rejects.toThrow(/^web-0-0 does not answer: 404 Not Found$/);
+  await expect(reader({ name: 'load' })).rejects.toThrow(/^failed to scrape task web-0-0: 404 Not Found$/);
 });
