@@ -1,15 +1,18 @@
-/** Who asks: the identity every request carries from authentication to audit, and the identities Gantry itself has. */
+/**
+ * The user identity that a request carries from authentication to audit, and the identities of Gantry's own
+ * components.
+ */
 import { ingressProxy } from '../kinds/networking/ingress-names.ts';
 
 export interface User {
   name: string;
   groups: readonly string[];
-  /** What is only told of somebody, and grants nothing: of users that others act as. */
+  /** The uid and extra fields of an impersonated user. They are informational and grant no permissions. */
   uid?: string;
   extra?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** What a request without credentials is. It may read health and version, nothing else. */
+/** The user for requests without credentials. It can read only the health and version endpoints. */
 export const anonymousUser: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
 
 export const groupNames = {
@@ -26,7 +29,10 @@ export const componentNames = {
 
 const nodePrefix = 'system:node:';
 
-/** The node whose agent this is; undefined for everybody else. Both the name and the group must say so. */
+/**
+ * Returns the node name if the user is a node agent, or undefined otherwise. Both the user name and the group
+ * must identify a node.
+ */
 export function nodeNameOf(user: User): string | undefined {
   if (!user.groups.includes(groupNames.nodes) || !user.name.startsWith(nodePrefix)) return undefined;
   return user.name.slice(nodePrefix.length) || undefined;
@@ -36,7 +42,7 @@ export function isAdmin(user: User): boolean {
   return user.groups.includes(groupNames.masters);
 }
 
-/** As which programs with a token of the account come. */
+/** Returns the user that a service account's tokens authenticate as. */
 export function serviceAccountUser(namespace: string, name: string): User {
   return {
     name: `system:serviceaccount:${namespace}:${name}`,
@@ -52,7 +58,7 @@ export function parseServiceAccountName(userName: string): { namespace: string; 
 
 const proxyUser = serviceAccountUser(ingressProxy.namespace, ingressProxy.name).name;
 
-/** The program that follows Ingresses for the proxies of the way in. */
+/** Returns whether the user is the service account of Gantry's ingress proxy. */
 export function isIngressProxy({ name }: Pick<User, 'name'>): boolean {
   return name === proxyUser;
 }

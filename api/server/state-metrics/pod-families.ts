@@ -1,4 +1,4 @@
-/** Tasks, as kube-state-metrics tells of pods. */
+/** Metric families for Tasks, using kube-state-metrics' names for Pods. */
 import { shownOwners } from '../../kinds/pods/pod-owner.ts';
 import type { ContainerStatus, Task } from '../../kinds/tasks/task.ts';
 import { conditionOf } from '../../meta/conditions.ts';
@@ -25,7 +25,7 @@ function* ofContainers(
     for (const [labels, value] of read(container)) yield [{ container: container.name, ...labels }, value];
 }
 
-/** In the units of the names: cores, bytes, or whole numbers. */
+/** Yields each container's requests or limits, in cores, bytes or plain counts. */
 function* resourceSamples({ spec }: Task, part: 'requests' | 'limits'): Generator<Sample> {
   for (const { name, resources } of spec.containers)
     for (const [resource, amount] of Object.entries(resources?.[part] ?? {}))
@@ -40,7 +40,10 @@ function* resourceSamples({ spec }: Task, part: 'requests' | 'limits'): Generato
       ];
 }
 
-/** As the pod shows it: the workload of Kubernetes that a job runs it for. */
+/**
+ * Returns the owner as shown in the Pod view: the Kubernetes workload on whose behalf the Gantry job runs the
+ * task.
+ */
 function ownerOf(task: Task): OwnerReference | undefined {
   return controllerOf({ ...task, metadata: { ...task.metadata, ...shownOwners(task.metadata) } });
 }

@@ -1,4 +1,4 @@
-/** What keeps pods: Kubernetes' workloads, and Gantry's own jobs and queues. */
+/** Metric families for Kubernetes workloads, HorizontalPodAutoscalers and Gantry jobs. */
 
 import { resolveCount } from '../../../lib/percent.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
@@ -332,14 +332,35 @@ export const autoscalerFamilies: readonly Family<HorizontalPodAutoscaler>[] = [
   ),
 ];
 
-/** Gantry's own jobs: a service by its ready tasks, a batch by those that are done. */
+/**
+ * Metrics for Gantry jobs. Progress is measured in ready tasks for service jobs, and in succeeded tasks for
+ * batch jobs.
+ */
 export const jobFamilies: readonly Family<Job>[] = [
-  gauges('gantry_job_info', 'What a job is.', ({ spec }) => [[{ type: spec.type, queue: spec.queue }, 1]]),
-  gauge('gantry_job_wanted_tasks', 'Tasks that the job is to have, or to complete.', wantedTasks),
-  gauge('gantry_job_tasks', 'Tasks that exist and are not over.', ({ status }) => status.replicas ?? 0),
-  gauge('gantry_job_ready_tasks', 'Tasks that are ready.', ({ status }) => status.readyReplicas ?? 0),
-  gauge('gantry_job_succeeded_tasks', 'Of a batch: tasks that are done.', ({ status }) => status.succeeded),
-  gauge('gantry_job_failed_tasks', 'Of a batch: attempts that failed.', ({ status }) => status.failed),
+  gauges('gantry_job_info', 'Information about a job.', ({ spec }) => [
+    [{ type: spec.type, queue: spec.queue }, 1],
+  ]),
+  gauge(
+    'gantry_job_wanted_tasks',
+    'Desired number of tasks, or of completions for a batch job.',
+    wantedTasks,
+  ),
+  gauge(
+    'gantry_job_tasks',
+    'Number of tasks that have not terminated.',
+    ({ status }) => status.replicas ?? 0,
+  ),
+  gauge('gantry_job_ready_tasks', 'Number of ready tasks.', ({ status }) => status.readyReplicas ?? 0),
+  gauge(
+    'gantry_job_succeeded_tasks',
+    'Number of succeeded tasks of a batch job.',
+    ({ status }) => status.succeeded,
+  ),
+  gauge(
+    'gantry_job_failed_tasks',
+    'Number of failed task attempts of a batch job.',
+    ({ status }) => status.failed,
+  ),
   gauges('gantry_job_condition', 'The conditions of a job.', ({ status }) =>
     conditionSamples(status.conditions),
   ),

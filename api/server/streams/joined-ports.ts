@@ -1,6 +1,6 @@
 /**
- * Connections to several ports of a task as one stream: the channels of the first port are 0 and 1, those of the second
- * 2 and 3. Over a WebSocket, Kubernetes' clients ask for all their ports at once.
+ * Multiplexes connections to several ports of a task onto one stream, because Kubernetes WebSocket clients
+ * request all ports at once. The first port uses channels 0 and 1, the second uses 2 and 3, and so on.
  */
 import { channel } from '../../meta/streams/stream-channels.ts';
 import { closeCode, type MessageListener, type MessageStream } from './message-stream.ts';
@@ -10,7 +10,7 @@ const channelsPerPort = 2;
 export class JoinedPorts implements MessageStream {
   readonly #ports: readonly MessageStream[];
 
-  /** In the order in which the client named them; they come paused. */
+  /** `ports` must be paused, and in the order in which the client listed them. */
   constructor(ports: readonly MessageStream[]) {
     this.#ports = ports;
   }
@@ -19,7 +19,10 @@ export class JoinedPorts implements MessageStream {
     return this.#ports.every((port) => port.isClosed);
   }
 
-  /** One port may be over long before the others; one that broke ends all. */
+  /**
+   * Adds a listener. It is told that the stream has closed when all ports have closed, or as soon as one port
+   * fails.
+   */
   listen(listener: MessageListener): void {
     let open = this.#ports.length;
     const closed = (code: number, reason: string): void => {
@@ -58,7 +61,7 @@ export class JoinedPorts implements MessageStream {
   }
 }
 
-/** The same message for a channel so many further on. */
+/** Returns the message with its channel number shifted by `by`. */
 function moved(message: Buffer, by: number): Buffer {
   if (by === 0 || message.length === 0) return message;
   const copy = Buffer.from(message);

@@ -1,36 +1,42 @@
 /**
- * An answer that comes bit by bit, a watch or a log, as messages of a WebSocket: some clients (Java's among them) watch
- * in no other way at first.
+ * Sends a streaming response, such as a watch or log, as WebSocket messages. Some clients, including Java's,
+ * try WebSocket first for watches.
  */
 import type { WebSocket } from 'ws';
 import type { Clock } from '../../../lib/clock.ts';
 import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 import { closeCode } from './message-stream.ts';
 
-/** What one message is: a line of the answer, or as much as there is. */
+/** How a response body is split into WebSocket messages: one per line, or one per chunk. */
 export type MessageCut = 'lines' | 'chunks';
 
 export interface AnswerForm {
-  /** Agreed with the client, if it named any. */
+  /** The negotiated subprotocol, if the client offered any. */
   protocol: string | undefined;
   cut: MessageCut;
   isBase64: boolean;
 }
 
-/** For a client to take a message, or the end. */
+/** How long the client has to accept a message or to complete the close handshake. */
 const patienceMs = 60_000;
 const base64Protocol = 'base64.binary.k8s.io';
 
-/** `offered`: the header Sec-WebSocket-Protocol. Throws ApiError BadRequest when it offers nothing that fits. */
+/**
+ * Negotiates the subprotocol from the Sec-WebSocket-Protocol header (`offered`). Throws ApiError BadRequest
+ * if none is supported.
+ */
 export function answerForm(offered: string | undefined, cut: MessageCut): AnswerForm {
   if (offered === undefined || offered.trim() === '') return { protocol: undefined, cut, isBase64: false };
-  // Lines are JSON, whatever is agreed on.
+  // Watch events are always JSON text, so accept any subprotocol.
   if (cut === 'lines') return { protocol: offered.split(',')[0]?.trim(), cut, isBase64: false };
   const protocol = agreedProtocol(offered, ['binary.k8s.io', base64Protocol]);
   return { protocol, cut, isBase64: protocol === base64Protocol };
 }
 
-/** Resolves when all is sent, or nobody listens any more. Nothing that the client says is heard. */
+/**
+ * Sends a response body as WebSocket messages, and ignores messages from the client. Resolves when everything
+ * is sent or the client disconnects.
+ */
 export async function sendAnswer(
   client: WebSocket,
   body: AsyncIterable<Buffer>,
@@ -49,7 +55,7 @@ export async function sendAnswer(
     }
     client.close(closeCode.normal);
   } catch {
-    client.close(closeCode.internalError, 'the answer broke off');
+    client.close(closeCode.internalError, 'the response was interrupted');
   }
   if (client.readyState === client.CLOSED) return;
   const late = clock.after(patienceMs, () => client.terminate());
@@ -58,7 +64,7 @@ export async function sendAnswer(
 
 const newline = 0x0a;
 
-/** Chunks of a watch end where a line does. */
+/** Splits a watch chunk into lines. Chunks always contain whole lines. */
 function* linesOf(chunk: Buffer): Generator<Buffer> {
   for (let start = 0; start < chunk.length; ) {
     const end = chunk.indexOf(newline, start);
@@ -67,7 +73,7 @@ function* linesOf(chunk: Buffer): Generator<Buffer> {
   }
 }
 
-/** Resolves when the kernel has it, or nobody reads. */
+/** Sends a message. Resolves when it has been written to the socket or the connection has closed. */
 function sent(client: WebSocket, message: Buffer | string, binary: boolean): Promise<void> {
   return new Promise((resolve) => client.send(message, { binary }, () => resolve()));
 }

@@ -1,11 +1,12 @@
 /**
- * The forms in which clients of all ages send the channels of a command or a port over a WebSocket. Agents speak the
- * first two of them; for the others the API server translates, message by message. Pure.
+ * The WebSocket subprotocols that clients use for exec, attach and port-forward. Node agents support the
+ * first two, and the API server translates the others message by message. Pure functions.
  *
- *   v5.channel.k8s.io          binary: the channel's number, then the bytes; 255 closes a channel
- *   v4.channel.k8s.io          the same without closing
- *   v4.base64.channel.k8s.io   text: the channel's digit, then the bytes in Base64
- *   channel.k8s.io, base64.channel.k8s.io, or no name at all: how a command ended is a sentence, and nothing when all went well
+ * - v5.channel.k8s.io: binary; the channel number, then the data. Channel 255 closes a channel.
+ * - v4.channel.k8s.io: the same, without closing channels.
+ * - v4.base64.channel.k8s.io: text; the channel digit, then the data in Base64.
+ * - channel.k8s.io, base64.channel.k8s.io or no subprotocol: the exit status is plain text, and is omitted on
+ *   success.
  */
 import {
   channel,
@@ -17,18 +18,21 @@ import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 
 export interface MessageForm {
   isBinary: boolean;
-  /** Undefined: in this form there is nothing to say. */
+  /** Encodes a frame for the client. Returns undefined if this subprotocol omits the frame. */
   encode(frame: Buffer): Buffer | undefined;
   decode(message: Buffer): Buffer;
 }
 
-/** Some clients send a command's input as text: the bytes are the same. */
+/**
+ * The encoding that passes messages through unchanged. It also accepts text messages, which some clients use
+ * for stdin.
+ */
 export const plainForm: MessageForm = { isBinary: true, encode: same, decode: same };
 const base64Form: MessageForm = { isBinary: false, encode: toBase64, decode: fromBase64 };
 
 interface ClientProtocol {
   form: MessageForm;
-  /** What the agent is to speak. */
+  /** The subprotocol to use with the node agent. */
   agent: string;
 }
 
@@ -42,7 +46,10 @@ const protocols: Readonly<Record<string, ClientProtocol>> = {
   'base64.channel.k8s.io': { form: withSentences(base64Form), agent: v4 },
 };
 
-/** `offered`: the header Sec-WebSocket-Protocol. Throws ApiError BadRequest when it offers only what nobody here speaks. */
+/**
+ * Negotiates the subprotocol from the Sec-WebSocket-Protocol header (`offered`). Throws ApiError BadRequest
+ * if none is supported.
+ */
 export function clientProtocol(offered: string | undefined): ClientProtocol & { name?: string } {
   if (offered === undefined || offered.trim() === '') return unnamed;
   const name = agreedProtocol(offered, Object.keys(protocols));
@@ -64,7 +71,10 @@ function fromBase64(message: Buffer): Buffer {
   return encodeFrame(number, Buffer.from(message.toString('latin1', 1), 'base64'));
 }
 
-/** How it ended was no object yet in the oldest forms. */
+/**
+ * Wraps an encoding for the oldest subprotocols, which send the exit status as plain text instead of a Status
+ * object.
+ */
 function withSentences(form: MessageForm): MessageForm {
   return {
     ...form,

@@ -1,7 +1,13 @@
-/** Who listens to a stream of messages; what comes before `resume` is kept, up to a bound. */
+/**
+ * Dispatches a stream's messages to its listeners. Messages that arrive before the stream is resumed are
+ * buffered, up to a limit.
+ */
 import type { MessageListener } from './message-stream.ts';
 
-/** A client that speaks of its own accord, before it could know that it is heard, says little. */
+/**
+ * The maximum number of bytes buffered before the stream is resumed. Normal clients send little before the
+ * relay starts.
+ */
 const maxEarlyBytes = 256 * 1024;
 
 export class MessageListeners {
@@ -18,7 +24,10 @@ export class MessageListeners {
     this.#listeners.push(listener);
   }
 
-  /** False when it is too much: the stream is to be ended. */
+  /**
+   * Delivers or buffers a message. Returns false if the buffer limit is exceeded, in which case the caller
+   * must terminate the stream.
+   */
   message(data: Buffer): boolean {
     if (this.#early) {
       this.#earlyBytes += data.length;
@@ -29,14 +38,14 @@ export class MessageListeners {
     return true;
   }
 
-  /** From now on messages are handed on. */
+  /** Delivers the buffered messages and stops buffering. */
   open(): void {
     const early = this.#early ?? [];
     this.#early = undefined;
     for (const data of early) this.message(data);
   }
 
-  /** Only the first time is one. */
+  /** Notifies the listeners that the stream has closed. Later calls do nothing. */
   close(code: number, reason: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

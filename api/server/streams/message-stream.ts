@@ -1,6 +1,7 @@
 /**
- * One side of a relay: messages of `v5.channel.k8s.io` in and out, whatever carries them: a WebSocket
- * (web-socket-stream.ts), SPDY's streams of a command (spdy-channels.ts) or of a port (spdy-port-connection.ts).
+ * The interface for one side of a relay: a bidirectional stream of `v5.channel.k8s.io` messages. It is
+ * implemented for WebSockets (web-socket-stream.ts), SPDY exec and attach (spdy-channels.ts), and SPDY
+ * port-forward (spdy-port-connection.ts).
  */
 
 /** WebSocket close codes (RFC 6455, 7.4.1); the last two are never sent. */
@@ -14,21 +15,21 @@ export const closeCode = {
 
 export interface MessageListener {
   message(data: Buffer): void;
-  /** Once; nothing comes after it. */
+  /** Called once when the stream closes. No messages follow. */
   closed(code: number, reason: string): void;
 }
 
-/** Comes paused. */
+/** A bidirectional message stream. It starts paused. */
 export interface MessageStream {
   readonly isClosed: boolean;
-  /** May be called several times before `resume`. */
+  /** Adds a listener. Several listeners may be added before `resume`. */
   listen(listener: MessageListener): void;
   pause(): void;
   resume(): void;
-  /** `done` is called when the kernel has the message, or nobody reads any more. */
+  /** Sends a message. Calls `done` when it has been written to the socket or the connection has closed. */
   send(message: Buffer, done: () => void): void;
-  /** Says goodbye; `closed` follows when the other end has agreed. */
+  /** Starts a graceful close. Listeners receive `closed` when the peer has acknowledged it. */
   close(code?: number, reason?: string): void;
-  /** Cuts it off. */
+  /** Closes the stream immediately, without a handshake. */
   terminate(): void;
 }

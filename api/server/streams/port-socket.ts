@@ -1,4 +1,7 @@
-/** A connection to a port of a task, through its node's agent, as a socket that Node's HTTP client can speak over. */
+/**
+ * Wraps a port-forward stream from a node agent as a socket, so that Node's HTTP client can connect to a
+ * task's port.
+ */
 import { Duplex } from 'node:stream';
 import {
   channel,
@@ -9,14 +12,17 @@ import {
 } from '../../meta/streams/stream-channels.ts';
 import { closeCode, type MessageStream } from './message-stream.ts';
 
-/** Of the agent's first message on each channel: the channel, and which port it is. */
+/**
+ * The header length of the agent's first message on each channel: one byte for the channel and two for the
+ * port.
+ */
 const firstHeaderBytes = 3;
 
 export class PortSocket extends Duplex {
   readonly #agent: MessageStream;
   #isNamed = false;
 
-  /** It comes paused. */
+  /** `agent` must be paused. */
   constructor(agent: MessageStream) {
     super({ allowHalfOpen: true });
     this.#agent = agent;
@@ -24,12 +30,12 @@ export class PortSocket extends Duplex {
       message: (data) => this.#take(data),
       closed: (code, reason) => {
         if (code === closeCode.normal || code === closeCode.none) this.push(null);
-        else this.destroy(new Error(reason || 'the connection to the port broke'));
+        else this.destroy(new Error(reason || 'the connection to the port was lost'));
       },
     });
   }
 
-  /** As Node's own sockets have it: when all is written, there is nothing more to hear. */
+  /** Destroys the socket after pending writes are flushed, like net.Socket's method of the same name. */
   destroySoon(): void {
     this.end(() => this.destroy());
   }

@@ -1,25 +1,28 @@
 /**
- * Joins a client's stream and an agent's, message by message and unread.
+ * Relays messages between a client's stream and a node agent's stream without inspecting them.
  *
- * Invariant: memory is bounded. A side that reads slowly stops the other's source; when one side is over,
- * so is the other, with the same word.
+ * Invariant: memory use is bounded, because a slow reader pauses the other side. When one side closes, the
+ * other is closed with the same code and reason.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import { closeCode, type MessageStream } from './message-stream.ts';
 
-/** Bytes on their way to one side, above which nothing more is read for it, and below which it goes on. */
+/**
+ * Backpressure thresholds: reading pauses when the unsent bytes exceed the high mark, and resumes at the low
+ * mark.
+ */
 const highWaterBytes = 1024 * 1024;
 const lowWaterBytes = 256 * 1024;
-/** Until an agent whose client is gone has taken the end. */
+/** How long a peer has to complete the close handshake before its stream is terminated. */
 const closeTimeoutMs = 5000;
 
 export interface RelayOptions {
   clock: Clock;
-  /** Without a message either way for so long, the stream is ended. */
+  /** The stream is closed after this long without a message in either direction. */
   idleMs: number;
 }
 
-/** Resolves when both sides are closed. Both come paused. */
+/** Relays messages until both streams have closed. Both streams must be paused initially. */
 export async function relay(
   client: MessageStream,
   agent: MessageStream,
@@ -40,10 +43,11 @@ export async function relay(
     idle = clock.after(idleMs, end);
   };
   const closed = [closedWith(client), closedWith(agent)];
-  // A client that was lost cannot be waited for, and the agent perhaps does not read.
+  // If the client's connection breaks, terminate the agent's stream immediately, because the agent may not be
+  // reading.
   client.listen({ message() {}, closed: (code) => void (code === closeCode.broken && agent.terminate()) });
   forward(client, agent, { clock, onMessage, patienceMs: closeTimeoutMs });
-  // A command may be over long before its client has read what it wrote.
+  // Use the longer timeout: a command may exit long before the client has read all of its output.
   forward(agent, client, { clock, onMessage, patienceMs: idleMs });
   await Promise.all(closed);
   idle.cancel();
@@ -78,7 +82,7 @@ function passClose(
   if (code === closeCode.broken) to.close(closeCode.internalError, 'the other side of the stream was lost');
   else if (code === closeCode.none) to.close();
   else to.close(code, reason);
-  // What it has not read yet must not keep it from reading the end.
+  // Resume reading, so that unread messages do not block the close handshake.
   to.resume();
   const patience = clock.after(patienceMs, () => to.terminate());
   if (to.isClosed) patience.cancel();

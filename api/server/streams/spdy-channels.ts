@@ -1,6 +1,6 @@
 /**
- * The streams of one command over SPDY, as kubectl up to 1.29 opens them (`streamtype`: error, stdin, stdout, stderr,
- * resize), as one side of a relay.
+ * Adapts the SPDY streams of one exec or attach session to a MessageStream. kubectl 1.29 and earlier opens
+ * one stream per `streamtype`: error, stdin, stdout, stderr and resize.
  */
 import { channel, closeFrame, type ExitStatus, encodeFrame } from '../../meta/streams/stream-channels.ts';
 import type { AttachRequest } from '../../meta/streams/stream-requests.ts';
@@ -29,9 +29,9 @@ export class SpdyChannels implements MessageStream {
   #whenComplete: (complete: boolean) => void = () => {};
   #hasStatus = false;
   #isClosing = false;
-  /** A part of a size. */
+  /** An incomplete terminal resize message that is waiting for its newline. */
   #size: Buffer = Buffer.alloc(0);
-  /** Whether every stream that belongs to the request is there; false when the connection ended before. */
+  /** Resolves to true when all expected streams are open, or to false if the connection closes first. */
   readonly complete: Promise<boolean>;
 
   constructor(session: SpdySession, { stdin, stdout, stderr, tty }: AttachRequest) {
@@ -48,7 +48,7 @@ export class SpdyChannels implements MessageStream {
     });
   }
 
-  /** For the session: false refuses the stream. */
+  /** Called by the SPDY session for each new stream. Returns false to reject an unexpected stream. */
   accept(stream: SpdyStream): boolean {
     const type = stream.headers.get('streamtype') as StreamType;
     if (!this.#expected.delete(type)) return false;
@@ -65,7 +65,7 @@ export class SpdyChannels implements MessageStream {
     return true;
   }
 
-  /** The connection is over, whoever ended it. */
+  /** Must be called when the SPDY connection has been closed by either side. */
   connectionClosed(): void {
     this.#whenComplete(false);
     this.#listeners.close(this.#isClosing ? closeCode.normal : closeCode.broken, '');
@@ -96,7 +96,7 @@ export class SpdyChannels implements MessageStream {
     else done();
   }
 
-  /** What went wrong is said on the stream for it: SPDY has no other place. */
+  /** Closes the session. Errors are reported on the error stream, because SPDY has no close reason. */
   close(code: number = closeCode.normal, reason = ''): void {
     if (this.#isClosing) return;
     this.#isClosing = true;
@@ -116,7 +116,7 @@ export class SpdyChannels implements MessageStream {
     else if (number === channel.resize) this.#takeSizes(bytes);
   }
 
-  /** Sizes come one per line, perhaps several at once. */
+  /** Parses terminal resize messages. Each is one line, and a frame may contain several. */
   #takeSizes(bytes: Buffer): void {
     this.#size = Buffer.concat([this.#size, bytes]);
     for (let end = this.#size.indexOf(newline); end >= 0; end = this.#size.indexOf(newline)) {
@@ -132,5 +132,10 @@ export class SpdyChannels implements MessageStream {
 }
 
 function failure(message: string): ExitStatus {
-  return { metadata: {}, status: 'Failure', reason: 'InternalError', message: message || 'the stream broke' };
+  return {
+    metadata: {},
+    status: 'Failure',
+    reason: 'InternalError',
+    message: message || 'the stream failed',
+  };
 }

@@ -1,4 +1,7 @@
-/** The words SPDY/3's header compression begins with (draft 3, section 2.6.10.1): 1423 bytes, Adler-32 e3c6a7c2. */
+/**
+ * The zlib dictionary for SPDY/3 header compression (draft 3, section 2.6.10.1): 1423 bytes, Adler-32
+ * e3c6a7c2.
+ */
 
 const words = [
   'options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges',

@@ -1,29 +1,33 @@
 /**
- * SPDY/3's header blocks. A connection has one compressor each way, whose state goes on from block to block.
+ * Decodes SPDY/3 header blocks. Each direction of a connection has one compression context that persists
+ * across blocks. The uncompressed layout, with sizes in bits, is:
  *
- *   count 32 ( length 32 name  length 32 value ) × count
+ *   count 32 ( length 32 name length 32 value ) × count
  */
 import { constants, inflateRawSync } from 'node:zlib';
 import { broken } from '../../meta/streams/spdy-frames.ts';
 import { spdyDictionary } from './spdy-dictionary.ts';
 
 const maxHeaders = 100;
-/** Unpacked: a small block can hold a very large one. */
+/** The maximum decompressed size of a header block, which guards against compression bombs. */
 const maxBlockBytes = 64 * 1024;
 
-/** How far back a block may refer. */
+/** The size of the deflate window, which is how far back a block may refer. */
 const windowBytes = 32 * 1024;
 const zlibMethod = 8;
 const zlibFlagDictionary = 0x20;
 
 /**
- * Reads the blocks of one connection, in their order. Each ends flushed to a whole byte, so that it can be unpacked
- * by itself, with what was unpacked before it as dictionary.
+ * Reads the header blocks of one connection in order. Each block is flushed to a byte boundary, so it can be
+ * inflated separately, using the previous output as the dictionary.
  */
 export class HeaderReader {
   #history: Buffer | undefined;
 
-  /** The headers by name, in lower case. Throws ApiError BadRequest; nothing may be read after that. */
+  /**
+   * Returns the headers with lowercase names. Throws ApiError BadRequest, after which the reader must not be
+   * used again.
+   */
   read(block: Buffer): Map<string, string> {
     const begin = this.#history === undefined ? zlibHeaderBytes(block) : 0;
     const dictionary = this.#history ?? spdyDictionary;
@@ -33,9 +37,13 @@ export class HeaderReader {
   }
 }
 
-/** zlib's own header (RFC 1950), which stands before the first block: two bytes, then the dictionary's checksum. */
+/**
+ * Returns the length of the zlib header (RFC 1950) before the first block: two bytes, plus four for an
+ * optional dictionary checksum.
+ */
 function zlibHeaderBytes(block: Buffer): number {
-  if (block.length < 2 || (block[0]! & 0x0f) !== zlibMethod) throw broken('its headers are not packed');
+  if (block.length < 2 || (block[0]! & 0x0f) !== zlibMethod)
+    throw broken('its headers are not zlib-compressed');
   return (block[1]! & zlibFlagDictionary) === 0 ? 2 : 6;
 }
 
@@ -51,13 +59,13 @@ function unpack(block: Buffer, dictionary: Buffer): Buffer {
 function decodeHeaders(block: Buffer): Map<string, string> {
   let at = 0;
   const number = (): number => {
-    if (at + 4 > block.length) throw broken('its headers end early');
+    if (at + 4 > block.length) throw broken('its headers are truncated');
     at += 4;
     return block.readUInt32BE(at - 4);
   };
   const text = (): string => {
     const length = number();
-    if (at + length > block.length) throw broken('its headers end early');
+    if (at + length > block.length) throw broken('its headers are truncated');
     at += length;
     return block.toString('latin1', at - length, at);
   };

@@ -1,10 +1,13 @@
-/** One connection to a port over SPDY: a stream of data and one for what goes wrong, as one side of a relay. */
+/**
+ * Adapts one forwarded SPDY connection, which consists of a data stream and an error stream, to a
+ * MessageStream.
+ */
 import { channel, closeFrame, encodeFrame, portChannel } from '../../meta/streams/stream-channels.ts';
 import { MessageListeners } from './message-listeners.ts';
 import { closeCode, type MessageListener, type MessageStream } from './message-stream.ts';
 import type { SpdyStream } from './spdy-stream.ts';
 
-/** Of the agent's first message on each channel: which port it is. */
+/** The length of the port number that prefixes the agent's first message on each channel. */
 const portBytes = 2;
 
 export class SpdyPortConnection implements MessageStream {
@@ -51,9 +54,10 @@ export class SpdyPortConnection implements MessageStream {
   }
 
   close(code: number = closeCode.normal, reason = ''): void {
-    // Newer kubectls reset the stream of a connection that is over. Told of an error, they would end all forwarding.
+    // Newer kubectl versions reset the stream of a finished connection. Do not report that as an error, or
+    // kubectl stops all forwarding.
     if (code !== closeCode.normal && !this.isClosed)
-      this.#error.send(Buffer.from(reason || 'the connection broke'), () => {});
+      this.#error.send(Buffer.from(reason || 'the connection was lost'), () => {});
     this.#error.end();
     this.#data.end();
     this.#listeners.close(closeCode.normal, '');

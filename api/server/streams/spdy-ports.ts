@@ -1,8 +1,9 @@
 /**
- * kubectl's port-forward: one SPDY connection, and on it for every connection of the user's two streams with the
- * same `requestid`: first one of `streamtype` error, then one of data. Each pair gets a stream of its own to the agent.
+ * Serves kubectl port-forward over one SPDY connection. For each forwarded connection, the client opens two
+ * streams with the same `requestid`: first `streamtype` error, then data. Each pair gets its own stream to
+ * the node agent.
  *
- * Invariant: a pair that fails tells so on its error stream; the others go on.
+ * Invariant: a failure is reported on the pair's error stream and does not affect other pairs.
  */
 import { asApiError } from '../../meta/api-error.ts';
 import { portOf } from '../../meta/streams/stream-requests.ts';
@@ -11,22 +12,22 @@ import { SpdyPortConnection } from './spdy-port-connection.ts';
 import type { SpdyStream } from './spdy-stream.ts';
 
 export interface SpdyPortsOptions {
-  /** Opens the agent's side of one connection. */
+  /** Opens a stream to the node agent for one forwarded connection. */
   open(port: number): Promise<MessageStream>;
-  /** Resolves when both are over. */
+  /** Relays between the two streams. Resolves when both have closed. */
   join(client: MessageStream, agent: MessageStream): Promise<void>;
 }
 
 export class SpdyPorts {
   readonly #options: SpdyPortsOptions;
-  /** By requestid: error streams whose data is not here yet. */
+  /** Error streams that are waiting for their data stream, keyed by requestid. */
   readonly #errors = new Map<string, SpdyStream>();
 
   constructor(options: SpdyPortsOptions) {
     this.#options = options;
   }
 
-  /** For the session: false refuses the stream. */
+  /** Called by the SPDY session for each new stream. Returns false to reject it. */
   accept(stream: SpdyStream): boolean {
     const id = stream.headers.get('requestid') ?? '';
     const error = this.#errors.get(id);

@@ -1,9 +1,11 @@
 /**
- * The server's end of a SPDY/3.1 connection: streams that the client opens, and the bytes both ways.
+ * The server side of a SPDY/3.1 connection. It accepts streams opened by the client and transfers their data.
  *
- * Flow control: kubectl's library knows no windows and sends as fast as the connection takes it, so what stops a
- * client is that nothing more is read from it. Windows are kept as well, and obeyed for a client that speaks of them.
- * Invariant: memory is bounded, and nothing a client sends throws.
+ * Flow control: kubectl's library ignores windows and sends as fast as it can, so the server applies
+ * backpressure by not reading from the socket. Send windows are tracked too, but enforced only for clients
+ * that use them.
+ *
+ * Invariant: memory use is bounded, and no client input causes an uncaught exception.
  */
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '../../../lib/clock.ts';
@@ -27,13 +29,19 @@ import { initialWindowBytes, SendWindow } from './spdy-window.ts';
 export interface SpdySessionOptions {
   clock: Clock;
   maxStreams: number;
-  /** A stream was opened; it hears everything of it that listens before this returns. False refuses it. */
+  /**
+   * Called when the client opens a stream. Attach a listener before returning to receive all of its data.
+   * Return false to reject the stream.
+   */
   onStream(stream: SpdyStream): boolean;
 }
 
 const pingMs = 5000;
 const closeTimeoutMs = 5000;
-/** Answers to floods of pings and the like, waiting to be taken: above it nothing more is read. */
+/**
+ * Reading pauses while more than this many bytes are unsent, so that a flood of pings cannot queue unlimited
+ * replies.
+ */
 const maxUnsentBytes = 4 * 1024 * 1024;
 
 export class SpdySession implements SpdyConnection {
@@ -43,7 +51,7 @@ export class SpdySession implements SpdyConnection {
   readonly #headers = new HeaderReader();
   readonly #replies = new SpdyHeaderWriter();
   readonly #streams = new Map<number, SpdyStream>();
-  /** Streams whose receiver wants no more now. */
+  /** The streams whose consumers have requested a pause. */
   readonly #paused = new Set<SpdyStream>();
   readonly #window = new SendWindow();
   #hasWindows = false;
@@ -78,14 +86,14 @@ export class SpdySession implements SpdyConnection {
     }
     this.#lose();
     this.#ping?.cancel();
-    // What was sent still goes out, to a client that reads it.
+    // Flush pending writes, but destroy the socket if the client does not read them in time.
     const patience = this.#options.clock.after(closeTimeoutMs, () => this.#socket.destroy());
     this.#socket.end(() => this.#socket.destroy());
     await closed;
     patience.cancel();
   }
 
-  /** Everything that was sent still goes out. */
+  /** Closes the connection gracefully after flushing pending writes. */
   end(): void {
     if (!this.#isEnding && !this.#socket.destroyed) this.#goAway(goAwayStatus.ok);
     this.#isEnding = true;
@@ -130,9 +138,9 @@ export class SpdySession implements SpdyConnection {
         this.#open(frame);
         break;
       case 'syn-reply':
-        throw broken('a client answers a stream that nobody opened');
+        throw broken('the client sent SYN_REPLY, but the server opens no streams');
       case 'headers':
-        // Nobody sends any, but the compressor goes on with them.
+        // The headers are unused, but must be decoded to keep the compression context in sync.
         this.#headers.read(frame.headerBlock);
         break;
       case 'data':
@@ -148,7 +156,7 @@ export class SpdySession implements SpdyConnection {
         this.#widen(frame);
         break;
       case 'ping':
-        // Odd: the client's own, to be sent back. Even: the answer to one of ours.
+        // Odd IDs are client pings, which must be echoed. Even IDs are replies to the server's pings.
         if (frame.id % 2 === 1) this.write(encodePing(frame.id));
         break;
       case 'goaway':
@@ -159,7 +167,7 @@ export class SpdySession implements SpdyConnection {
   #open({ streamId, fin, headerBlock }: Extract<SpdyFrame, { type: 'syn-stream' }>): void {
     const headers = this.#headers.read(headerBlock);
     if (streamId % 2 === 0 || streamId <= this.#lastStreamId)
-      throw broken(`no new stream is number ${streamId}`);
+      throw broken(`stream ID ${streamId} is invalid: IDs must be odd and increasing`);
     this.#lastStreamId = streamId;
     const stream = new SpdyStream(this, streamId, headers);
     stream.window.widen(this.#initialWindowBytes - initialWindowBytes);
@@ -173,7 +181,10 @@ export class SpdySession implements SpdyConnection {
     if (fin) stream.take(Buffer.alloc(0), true);
   }
 
-  /** The connection's own window never closes: what stops a client is that nothing more is read. */
+  /**
+   * Handles a DATA frame. The connection window is replenished immediately, because backpressure is applied
+   * by pausing reads.
+   */
   #data({ streamId, data, fin }: Extract<SpdyFrame, { type: 'data' }>): void {
     if (data.length > 0) this.write(encodeWindowUpdate(0, data.length));
     const stream = this.#streams.get(streamId);
@@ -181,7 +192,7 @@ export class SpdySession implements SpdyConnection {
     else this.write(encodeReset(streamId, resetStatus.invalidStream));
   }
 
-  /** For all streams there are, and those to come: kept as what is added to the common beginning. */
+  /** Changes the initial window size for future streams, and adjusts open streams by the difference. */
   #setInitialWindow(bytes: number): void {
     const more = bytes - this.#initialWindowBytes;
     this.#initialWindowBytes = bytes;
@@ -201,7 +212,7 @@ export class SpdySession implements SpdyConnection {
     for (const stream of [...this.#streams.values()]) stream.flush();
   }
 
-  /** Resolves when more may be read. */
+  /** Waits until no stream is paused and the write buffer is below its limit. */
   async #room(): Promise<void> {
     const socket = this.#socket;
     while (!socket.destroyed && (this.#paused.size > 0 || socket.writableLength > maxUnsentBytes))
@@ -218,7 +229,7 @@ export class SpdySession implements SpdyConnection {
     this.write(encodeGoAway(this.#lastStreamId, status));
   }
 
-  /** Writing to a client that is no more is how its end is noticed while nothing else is sent. */
+  /** Sends periodic pings, because only a write detects a dead client on an idle connection. */
   #keepAlive(): void {
     this.#ping = this.#options.clock.after(pingMs, () => {
       this.#pingId += 2;

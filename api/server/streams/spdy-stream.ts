@@ -1,27 +1,27 @@
-/** One stream of a SPDY connection: bytes both ways, each direction ended by itself. */
+/** One bidirectional stream of a SPDY connection. Each direction closes independently. */
 import { encodeData, encodeReset, encodeWindowUpdate, resetStatus } from '../../meta/streams/spdy-frames.ts';
 import { SendWindow } from './spdy-window.ts';
 
 export interface SpdyStreamListener {
   data(bytes: Buffer): void;
-  /** Nothing more will come. */
+  /** Called when the client has finished sending. */
   end(): void;
-  /** Reset by the client, or the connection is gone. */
+  /** Called when the client resets the stream or the connection closes. */
   lost(): void;
 }
 
-/** What a stream needs of its connection. */
+/** The connection operations that a SpdyStream uses. */
 export interface SpdyConnection {
-  /** `done` is called when the kernel has it, or nobody reads any more. */
+  /** Writes bytes. Calls `done` when they have been written to the socket or the connection has closed. */
   write(bytes: Buffer, done?: () => void): void;
-  /** Bytes that may be sent now, over all streams. */
+  /** The remaining connection-level send window, in bytes. */
   readonly sendableBytes: number;
-  /** Whether windows are obeyed at all. */
+  /** Whether the client uses flow control. If not, send windows are ignored. */
   readonly hasWindows: boolean;
   sent(bytes: number): void;
-  /** While any stream is paused, nothing is read. */
+  /** Pauses or resumes a stream. The connection reads nothing while any stream is paused. */
   setPaused(stream: SpdyStream, paused: boolean): void;
-  /** Both directions are over. */
+  /** Removes a stream that is closed in both directions. */
   forget(stream: SpdyStream): void;
 }
 
@@ -34,7 +34,7 @@ const maxDataBytes = 64 * 1024;
 
 export class SpdyStream {
   readonly id: number;
-  /** By name, in lower case. */
+  /** The stream's headers, with lowercase names. */
   readonly headers: ReadonlyMap<string, string>;
   listener: SpdyStreamListener | undefined;
   readonly window = new SendWindow();
@@ -50,7 +50,10 @@ export class SpdyStream {
     this.headers = headers;
   }
 
-  /** `done` is called when the kernel has the bytes, or nobody reads any more. */
+  /**
+   * Queues bytes for sending. Calls `done` when they have been written to the socket or the stream has
+   * closed.
+   */
   send(bytes: Buffer, done: () => void): void {
     if (this.#isEnding) {
       done();
@@ -73,14 +76,14 @@ export class SpdyStream {
     this.#connection.setPaused(this, false);
   }
 
-  /** Both directions at once, with no more words. */
+  /** Aborts the stream in both directions with RST_STREAM. */
   reset(): void {
     if (this.#isReadOver && this.#isWriteOver) return;
     this.#connection.write(encodeReset(this.id, resetStatus.cancel));
     this.lose();
   }
 
-  /** For the connection: what the client sent. */
+  /** Called by the connection with data received from the client. */
   take(bytes: Buffer, fin: boolean): void {
     if (this.#isReadOver) {
       this.#connection.write(encodeReset(this.id, resetStatus.streamAlreadyClosed));
@@ -96,7 +99,7 @@ export class SpdyStream {
     this.#settle();
   }
 
-  /** For the connection: it is gone, or this stream was reset. */
+  /** Marks the stream as aborted, after a reset or when the connection closes. */
   lose(): void {
     const isNews = !(this.#isReadOver && this.#isWriteOver);
     [this.#isReadOver, this.#isEnding, this.#isWriteOver] = [true, true, true];
@@ -105,7 +108,7 @@ export class SpdyStream {
     if (isNews) this.listener?.lost();
   }
 
-  /** Sends what may be sent now. */
+  /** Sends as much queued data as the flow control windows allow. */
   flush(): void {
     for (let first = this.#waiting[0]; first; first = this.#waiting[0]) {
       const bytes = first.bytes.subarray(0, Math.min(maxDataBytes, this.#sendableBytes));

@@ -1,9 +1,9 @@
 /**
- * How much may still be sent on a stream, or on a connection, by SPDY/3.1's flow control. Obeyed only once the client
- * has spoken of windows: kubectl's library never does, and would wait for ever.
+ * The SPDY/3.1 send window of a stream or connection. It is enforced only after the client has sent a flow
+ * control frame. kubectl's library never does, and would otherwise stall forever.
  */
 
-/** What a stream begins with (SPDY/3.1, section 2.6.8). */
+/** The initial window size of a stream (SPDY/3.1, section 2.6.8). */
 export const initialWindowBytes = 64 * 1024;
 
 export class SendWindow {

@@ -1,9 +1,10 @@
 /**
- * How a client wants its stream carried, from the headers of its request:
+ * Selects the transport of a streaming request from its headers:
  *
- *   websocket     one WebSocket of messages (kubectl 1.30 and later, gantry, most libraries; message-forms.ts)
- *   spdy          streams of one SPDY/3.1 connection (kubectl up to 1.29; port-forward up to 1.30)
- *   spdy tunnel   the same connection inside a WebSocket (port-forward of kubectl 1.31 and later)
+ * - websocket: one WebSocket with channel messages (kubectl 1.30 and later, gantry and most libraries; see
+ *   message-forms.ts).
+ * - spdy: streams on one SPDY/3.1 connection (kubectl up to 1.29; port-forward up to 1.30).
+ * - spdy tunnel: a SPDY connection inside a WebSocket (port-forward in kubectl 1.31 and later).
  */
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
@@ -13,7 +14,7 @@ import { type AttachRequest, agreedProtocol } from '../../meta/streams/stream-re
 import { clientProtocol, type MessageForm, plainForm } from './message-forms.ts';
 import type { MessageStream } from './message-stream.ts';
 
-/** What of a request says how its stream is to be carried. */
+/** The parts of a request that determine its streaming transport. */
 export interface UpgradeRequest {
   mayUpgrade?: boolean;
   headers: Readonly<Record<string, string | undefined>>;
@@ -21,22 +22,25 @@ export interface UpgradeRequest {
 
 type OpenPort = (port: number) => Promise<WebSocket>;
 
-/** What stands behind a client's connection: one stream of the agent's, or one for each connection to a port. */
+/**
+ * The upstream side of an upgraded connection: either one agent stream, or a function that opens a stream per
+ * forwarded connection.
+ */
 export type AgentSide =
   | { over: 'websocket'; agent: MessageStream; form: MessageForm }
   | { over: 'spdy'; agent: WebSocket; request: AttachRequest }
   | { over: 'spdy ports'; open: OpenPort }
-  /** Whatever the server behind a proxy has agreed on. */
+  /** A raw byte stream in whatever protocol the proxied server negotiated. */
   | { over: 'bytes'; server: Duplex }
   | { over: 'spdy ports tunnel'; open: OpenPort };
 
 export interface Transport {
   over: AgentSide['over'];
-  /** What the agent is to speak. */
+  /** The subprotocol to use with the node agent. */
   protocol: string;
-  /** Of messages to and from the client. */
+  /** The encoding of messages to and from the client. */
   form: MessageForm;
-  /** Of the 101 to the client. */
+  /** The headers of the 101 response to the client. */
   headers: Record<string, string>;
 }
 
@@ -45,13 +49,13 @@ const tunnelProtocol = `SPDY/3.1+${portProtocol}`;
 const webSocketHeader = 'sec-websocket-protocol';
 const spdyHeader = 'x-stream-protocol-version';
 
-/** For a command. Throws ApiError BadRequest. */
+/** Selects the transport for exec or attach. Throws ApiError BadRequest. */
 export function channelTransport(request: UpgradeRequest): Transport {
   if (isSpdy(request)) return spdy(request, 'spdy', streamProtocols);
   return webSocket(request);
 }
 
-/** For ports. Throws ApiError BadRequest. */
+/** Selects the transport for port-forward. Throws ApiError BadRequest. */
 export function portTransport(request: UpgradeRequest): Transport {
   if (isSpdy(request)) return spdy(request, 'spdy ports', [portProtocol]);
   const offered = request.headers[webSocketHeader]?.split(',').map((word) => word.trim());
@@ -74,7 +78,7 @@ function webSocket({ mayUpgrade, headers }: UpgradeRequest): Transport {
   if (!mayUpgrade || headers['upgrade']?.toLowerCase() !== 'websocket')
     throw new ApiError(
       'BadRequest',
-      'this is a stream both ways: ask for it with an upgrade to websocket or SPDY/3.1',
+      'this endpoint is a bidirectional stream and requires an upgrade to websocket or SPDY/3.1',
     );
   const { name, form, agent: protocol } = clientProtocol(headers[webSocketHeader]);
   return {

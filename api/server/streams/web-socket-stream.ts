@@ -1,4 +1,4 @@
-/** A WebSocket as one side of a relay. */
+/** Adapts a WebSocket to the MessageStream interface used by relays. */
 import type { RawData, WebSocket } from 'ws';
 import { type MessageForm, plainForm } from './message-forms.ts';
 import type { MessageListener, MessageStream } from './message-stream.ts';
@@ -7,7 +7,7 @@ export class WebSocketStream implements MessageStream {
   readonly #socket: WebSocket;
   readonly #form: MessageForm;
 
-  /** It comes open and paused; `form` is that of the other end. */
+  /** `socket` must be open and paused. `form` is the message encoding that the peer uses. */
   constructor(socket: WebSocket, form = plainForm) {
     this.#socket = socket;
     this.#form = form;

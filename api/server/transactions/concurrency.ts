@@ -1,4 +1,7 @@
-/** Runs `act` on all items, so many at a time. Rejects with the first error, after those under way are done. */
+/**
+ * Runs `act` on all items with at most `width` calls in flight. Rejects with the first error after all
+ * running calls have finished.
+ */
 export async function mapConcurrently<T>(
   items: readonly T[],
   width: number,

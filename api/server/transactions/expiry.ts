@@ -1,4 +1,7 @@
-/** Objects that go by themselves (events): leases of the store, shared by all objects of one minute. */
+/**
+ * Provides store leases for objects with a TTL, such as Events. Objects created within the same minute share
+ * a lease.
+ */
 
 import type { Clock } from '../../../lib/clock.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
@@ -6,7 +9,7 @@ import type { Store } from '../../store/store.ts';
 import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
-/** Objects that stay for long share a lease with more others. */
+/** For long TTLs, a lease is shared for this fraction (one thousandth) of the TTL instead of one minute. */
 const bucketsPerLife = 1000;
 
 interface Bucket {
@@ -24,7 +27,10 @@ export class Expiry {
     this.#clock = clock;
   }
 
-  /** A lease that ends `ttlSeconds` from now, or up to a minute or a thousandth of that time later. */
+  /**
+   * Returns a lease that expires at least `ttlSeconds` from now. It may last longer by up to a minute or a
+   * thousandth of the TTL, whichever is greater.
+   */
   async lease(ttlSeconds: number): Promise<number> {
     const nowMs = this.#clock.monotonicMs();
     const lengthMs = Math.max(bucketMs, (ttlSeconds * 1000) / bucketsPerLife);
@@ -41,7 +47,10 @@ export class Expiry {
     }
   }
 
-  /** `store`, for writers that use these leases: one that is gone, as after a restore, fails a write and is forgotten. */
+  /**
+   * Wraps `store` to handle lost leases, for example after a restore. The write fails with ServiceUnavailable
+   * and the cached leases are discarded.
+   */
   over(store: WriteStore): WriteStore {
     return {
       get: (key, options) => store.get(key, options),

@@ -1,9 +1,12 @@
-/** Where a transaction has no room for both, what is kept of the past gives way to what is written now. */
+/**
+ * Drops the history records from a transaction that would otherwise exceed the store's limits, so that the
+ * write itself can succeed.
+ */
 import { maxValueBytes, type Transaction } from '../../store/store.ts';
 import { maxOperations } from '../../store/transaction-check.ts';
 import { isVersionKey } from '../objects/keys.ts';
 
-/** For what keys and compares take. */
+/** The number of bytes reserved for keys and compares. */
 const marginBytes = 64 * 1024;
 
 export function fitted(transaction: Transaction): Transaction {

@@ -1,9 +1,10 @@
 /**
- * One store transaction made by many writers. Each works as if it were alone; what they write waits until the
- * last of them has said what it wants, and goes to the store as one.
+ * Combines the writes of several concurrent writers into one store transaction. Each writer uses it like a
+ * normal store. The writes are held until every writer has submitted or finished, and are then committed
+ * together.
  *
- * Invariant: either all of it is stored or none. A writer whose own compares do not hold is told so and decides
- * again; the others wait for it. When one gives up, all have failed.
+ * Invariant: either all writes are stored or none are. A writer whose own compares fail gets that result and
+ * retries while the others wait. If one writer fails, all fail.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Compare, Operation, Transaction, TransactionResult } from '../../store/store.ts';
@@ -20,7 +21,7 @@ interface Waiting {
 
 export class JointTransaction implements WriteStore {
   readonly #store: WriteStore;
-  /** Those that have not ended. */
+  /** The number of writers that have not finished. */
   #writers: number;
   #waiting: Waiting[] = [];
   #failed = false;
@@ -39,7 +40,7 @@ export class JointTransaction implements WriteStore {
     });
   }
 
-  /** A writer has ended: it wrote, had nothing to write, or failed. */
+  /** Records that a writer has finished, with or without a write, or has failed. */
   end(outcome: 'done' | 'failed'): void {
     this.#writers--;
     this.#failed ||= outcome === 'failed';
@@ -60,7 +61,7 @@ export class JointTransaction implements WriteStore {
       const distinct = new Map(compares.map((compare) => [idOf(compare), compare]));
       const operations = withoutOverwritten(members.flatMap(({ transaction }) => transaction.operations));
       const transaction = fitted({ compares: [...distinct.values()], operations });
-      // Before it meets those of others: what is wrong with it must not be their failure.
+      // Validate before the transaction is batched with unrelated ones, so that it cannot make them fail.
       checkTransaction(transaction);
       const result = await this.#store.transact(transaction);
       if (result.succeeded) for (const { resolve } of members) resolve(result);
@@ -82,7 +83,10 @@ export class JointTransaction implements WriteStore {
   }
 }
 
-/** Several may write one record: the last of them has all changes (allocation-records.ts), or there is nothing in it. */
+/**
+ * Keeps only the last write to each shared key. That write either includes all earlier changes
+ * (allocation-records.ts) or has no content.
+ */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));
   return operations.filter(
@@ -94,7 +98,10 @@ function idOf({ key, modRevision }: Compare): string {
   return `${modRevision} ${key}`;
 }
 
-/** Nobody gets to see it: the failure that caused it is the answer. */
+/**
+ * The error for writers that are aborted because another one failed. Clients see the original failure
+ * instead.
+ */
 function abandoned(): ApiError {
   return new ApiError('Conflict', 'another write of the transaction failed');
 }

@@ -1,20 +1,26 @@
 /**
- * A lock per key, for the requests of one server. Without it, optimistic writes to the same object would
- * defeat each other; one after another, each succeeds at its first attempt.
+ * A per-key lock within one API server. Without it, concurrent optimistic writes to the same object would
+ * conflict and retry; serialized, each succeeds on its first attempt.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import { isSilence, notSent, patienceMs } from './silent-store.ts';
 
 export class KeyedLock {
   readonly #clock: Clock;
-  /** By key: when the last in line has finished, and whether the store was silent to it. */
+  /**
+   * For each key, a promise that resolves when the last queued holder finishes. Its value is true if the
+   * store was unavailable for that holder.
+   */
   readonly #last = new Map<string, Promise<boolean>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Runs `act` when all earlier holders of the key have finished. Throws ApiError ServiceUnavailable (silent-store.ts). */
+  /**
+   * Runs `act` after all earlier holders of the key have finished. Throws ApiError ServiceUnavailable if the
+   * store stopped responding meanwhile (see store-unavailable.ts).
+   */
   async run<T>(key: string, act: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key);
     const mine = before ? this.#runAfter(before, act) : act();
@@ -43,5 +49,8 @@ export class KeyedLock {
 
 export type Lock = Pick<KeyedLock, 'run' | 'runAll'>;
 
-/** For writers that wait for each other anyway: a lock between them would never open. */
+/**
+ * A lock that does nothing, for the writers of one joint transaction. They wait for each other, so a real
+ * lock would deadlock.
+ */
 export const noLock: Lock = { run: (_key, act) => act(), runAll: (_keys, act) => act() };

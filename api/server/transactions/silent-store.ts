@@ -1,10 +1,14 @@
 /**
- * A store that does not answer (etcd away, or its disk stuck) ends each call after some seconds. Who waits in line behind
- * others would wait for all their calls, one after another: it is refused as soon as the one before it got no answer.
+ * Fails queued requests quickly when the store is unresponsive (etcd is down or its disk is stalled). Each
+ * store call takes seconds to time out, and a queued request would wait for all earlier calls in turn.
+ * Instead, it is rejected as soon as the call ahead of it times out.
  */
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
-/** Who came later has not waited for a whole call, and may try. */
+/**
+ * A request that has been queued for less than this long is still sent to the store after the previous call
+ * fails.
+ */
 export const patienceMs = 1000;
 
 export function isSilence(error: unknown): boolean {
@@ -12,5 +16,5 @@ export function isSilence(error: unknown): boolean {
 }
 
 export function notSent(): ApiError {
-  return new ApiError('ServiceUnavailable', 'the store does not answer: the request was not sent to it');
+  return new ApiError('ServiceUnavailable', 'the store is not responding; the request was not sent to it');
 }

@@ -1,9 +1,10 @@
 /**
- * Group commit over a store that costs a round trip per transaction (etcd): while one is under way, further ones
- * wait and go together as the next. With little load nothing waits.
+ * Group commit for stores such as etcd, where each transaction costs a round trip. While one batch is in
+ * flight, new transactions queue up to form the next. Under light load nothing waits.
  *
- * Invariant: each transaction still succeeds or fails by itself. When a batch fails, the members whose own
- * compares hold go again; when it is refused, each goes again alone; an unknown outcome is that of every member.
+ * Invariant: each transaction still succeeds or fails independently. If a batch's compares fail, the members
+ * whose own compares hold are retried. If the store rejects a batch, each member is retried alone. If the
+ * outcome is unknown, it is unknown for every member.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -19,15 +20,18 @@ import type {
 } from '../../store/store.ts';
 import { isSilence, notSent, patienceMs } from './silent-store.ts';
 
-/** The store as writers use it: its own `transact`, or a batcher's. */
+/** The store interface that writers use. `transact` may go directly to the store or through a batcher. */
 export type WriteStore = Pick<Store, 'get' | 'transact'>;
 
-/** etcd takes 128 operations and 1.5 MiB in a transaction. */
+/** Batch limits, chosen to stay below etcd's 128 operations and 1.5 MiB per transaction. */
 const maxOperations = 100;
 const maxBytes = 512 * 1024;
-/** A member that lost its place in so many failed batches goes alone. */
+/** After this many failed batches, a transaction is sent on its own. */
 const maxBatchAttempts = 3;
-/** Nothing was written, for a reason that may lie in one member: a lease that is gone, a put into a full store. */
+/**
+ * Errors that mean nothing was written and that a single member can cause, such as an expired lease or a put
+ * to a full store.
+ */
 const refusals: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
 
 interface Member {
@@ -68,7 +72,7 @@ export class TransactionBatcher {
     });
   }
 
-  /** The members at the head of the queue that can go together; what touches the same key has to wait. */
+  /** Removes the next batch from the queue. Transactions that conflict on a key stay queued. */
   #takeBatch(): Batch {
     const batch = new Batch();
     this.#waiting = this.#waiting.filter((member) => !batch.add(member));
@@ -88,7 +92,7 @@ export class TransactionBatcher {
     }
   }
 
-  /** Those that have waited for a whole call. */
+  /** Rejects the transactions that were already queued while a store call timed out. */
   #refuseWaiting(): void {
     const latestMs = this.#clock.monotonicMs() - patienceMs;
     for (const { cameAtMs, reject } of this.#waiting) if (cameAtMs <= latestMs) reject(notSent());
@@ -107,7 +111,7 @@ export class TransactionBatcher {
 
 type Failed = Extract<TransactionResult, { succeeded: false }>;
 
-/** What a transaction that failed together with others is told; undefined when all it compares is as it thinks. */
+/** Returns the failure result for one member of a failed batch, or undefined if its own compares all hold. */
 export function ownFailure(
   { compares }: Transaction,
   found: ReadonlyMap<string, KeyValue | undefined>,
@@ -120,13 +124,13 @@ export function ownFailure(
 
 class Batch {
   readonly members: Member[] = [];
-  /** By key; members may share a compare, not contradict each other. */
+  /** The batch's compares by key. Members may share a compare but must not expect different revisions. */
   readonly compares = new Map<string, Compare>();
   readonly operations: Operation[] = [];
   readonly #written = new Set<string>();
   #bytes = 0;
 
-  /** False when the member cannot go with those that are in. */
+  /** Adds a transaction to the batch. Returns false if it conflicts with a member or exceeds the limits. */
   add(member: Member): boolean {
     if (this.members.length > 0 && !this.#takes(member)) return false;
     const { compares, operations } = member.transaction;

@@ -1,6 +1,6 @@
 /**
- * PATCH with an apply configuration: server-side apply of an object, its status or its scale. What it decides is in
- * ../apply; everything else (defaults, validation, admission, the transaction) is that of any other write.
+ * Handles server-side apply for an object, its status or its scale. The merge logic is in ../apply;
+ * defaulting, validation, admission and storage are the same as for other writes.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -30,7 +30,7 @@ import { createDraft } from './create.ts';
 import { readScale, scaleAnswer, withReplicas } from './scale.ts';
 import { changeObject, checkNames } from './update.ts';
 
-/** One path, two ways to patch: the media type says which. */
+/** Returns a PATCH handler that dispatches to `apply` or `patch` based on the Content-Type. */
 export function applyOr(apply: VerbFunction, patch: VerbFunction): VerbFunction {
   return (call) => (isApply(call) ? apply(call) : patch(call));
 }
@@ -39,11 +39,11 @@ function isApply({ request }: Call): boolean {
   return request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase() === patchTypes.apply;
 }
 
-/** So often the object may come and go while it is applied. */
+/** The maximum number of attempts if the object is concurrently created and deleted during an apply. */
 const maxAttempts = 4;
 
 export async function applyObject(call: Call): Promise<ApiResponse> {
-  // Fails before the body is looked at.
+  // Validate the field manager before reading the body.
   applyManager(call);
   const configuration = await readConfiguration(call);
   for (let attempt = 1; ; attempt++) {
@@ -101,7 +101,7 @@ function changeApplied(call: Call, mergeWith: Merge): Promise<Changed> {
   );
 }
 
-/** An apply of what does not exist is a create, and needs the right to create. */
+/** Creates the object when an apply finds none. This additionally requires the create permission. */
 function createApplied(call: Call, configuration: AnyObject): Promise<ApiResponse> {
   const { served, user, path, backend } = call;
   const { group, resource, namespace, name = '' } = path;
@@ -124,7 +124,7 @@ function createApplied(call: Call, configuration: AnyObject): Promise<ApiRespons
   );
 }
 
-/** Of the whole object, a scale can own one field: the one its kind keeps the replicas in. */
+/** Handles server-side apply on the scale subresource. The manager can own only the kind's replicas field. */
 export async function applyScale(call: Call): Promise<ApiResponse> {
   const { kind, schema } = call.served;
   const { replicas, preconditions } = readScale(call, await readScaleBody(call));
@@ -145,7 +145,7 @@ async function readScaleBody(call: Call): Promise<unknown> {
   throw invalidError(call.served.kind, call.path.name ?? '', [
     {
       field: 'spec.replicas',
-      message: 'Required value: is what a scale applies',
+      message: 'Required value: must be set when applying a Scale',
       reason: 'FieldValueRequired',
     },
   ]);

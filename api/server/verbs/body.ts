@@ -1,4 +1,7 @@
-/** The body of a write as JSON, whatever it was sent as. YAML has become JSON before (handle-request.ts), but for configurations to apply. */
+/**
+ * Decodes the body of a write request to JSON. handle-request.ts has already converted YAML bodies, except
+ * for server-side apply.
+ */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Call } from '../call.ts';
 import { decodeJson } from '../http/decode-body.ts';
@@ -21,12 +24,15 @@ export function jsonBody({ request }: Pick<Call, 'request'>): unknown {
 
 const jsonMediaTypes = ['application/json', yamlMediaType, '*/*'];
 
-/** The options of a delete, which may say nothing. Throws ApiError BadRequest, UnsupportedMediaType. */
+/** Decodes the optional DeleteOptions body. Throws ApiError BadRequest or UnsupportedMediaType. */
 export function deleteBody(call: Pick<Call, 'request'>): unknown {
   return call.request.body.length === 0 ? undefined : jsonBody(call);
 }
 
-/** The body of an apply: JSON, or YAML with the same rules. Throws ApiError BadRequest or RequestEntityTooLarge. */
+/**
+ * Decodes a server-side apply body, which may be JSON or YAML. Throws ApiError BadRequest or
+ * RequestEntityTooLarge.
+ */
 export async function applyBody({ request: { body } }: Pick<Call, 'request'>): Promise<unknown> {
   const start = body.toString('latin1', 0, 1024);
   if (start.trim() === '' || /^\s*\{\s*["}]/.test(start)) return decodeJson(body);

@@ -1,11 +1,17 @@
-/** Where a paged list goes on: the revision of its first page and the last key sent. Opaque to clients. */
+/**
+ * The continue token of a paginated list. It holds the revision of the first page and the last key returned,
+ * and is opaque to clients.
+ */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Revision } from '../../store/store.ts';
 
 export interface Continuation {
-  /** 0: the snapshot is gone, go on in whatever is current. */
+  /**
+   * The revision of the list snapshot, or 0 to continue at the current revision after the snapshot has
+   * expired.
+   */
   revision: Revision;
-  /** The key of the object sent last. */
+  /** The key of the last object returned. */
   after: string;
 }
 
@@ -15,7 +21,7 @@ export function encodeContinue({ revision, after }: Continuation): string {
   );
 }
 
-/** Throws ApiError BadRequest for anything this server did not make. */
+/** Decodes a continue token. Throws ApiError BadRequest if it is malformed. */
 export function decodeContinue(token: string): Continuation {
   try {
     const { v, rv, start } = JSON.parse(Buffer.from(token, 'base64url').toString()) as Record<
@@ -25,7 +31,7 @@ export function decodeContinue(token: string): Continuation {
     if (v === 'meta.k8s.io/v1' && Number.isSafeInteger(rv) && typeof start === 'string')
       return { revision: rv as number, after: start };
   } catch {
-    // Falls through to the one refusal.
+    // Fall through to the error below.
   }
   throw new ApiError('BadRequest', 'continue key is not valid: use the token of the last page unchanged');
 }

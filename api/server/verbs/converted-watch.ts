@@ -1,6 +1,7 @@
 /**
- * A watch of a kind that has a conversion webhook. The watch hub frames events synchronously, so it frames them as
- * they are stored; this file converts them and frames them again in the format that the client asked for.
+ * Watches for kinds with a conversion webhook. The watch hub serializes events synchronously and cannot call
+ * a webhook, so it emits them in their stored version. This file converts them and serializes them in the
+ * client's format.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
@@ -24,13 +25,16 @@ interface ConvertedWatch {
   format: EventFormat;
 }
 
-/** Ends with an ERROR event when the webhook fails, so that the client lists again and misses nothing. */
+/**
+ * Converts a stream of watch events. If the webhook fails, ends with an ERROR event, so that the client
+ * relists instead of missing events.
+ */
 export async function* convertedFrames(
   stored: AsyncIterable<Buffer>,
   watch: ConvertedWatch,
 ): AsyncGenerator<Buffer> {
   try {
-    // A chunk of the hub consists of whole lines.
+    // Chunks from the watch hub always contain whole lines.
     for await (const chunk of stored)
       yield* await convertLines(chunk.toString().split('\n').slice(0, -1), watch);
   } catch (error) {
@@ -75,7 +79,7 @@ async function frameOf(
   return matched ? format.frame('DELETED', previous) : undefined;
 }
 
-/** The state before the change, at the revision of the change. */
+/** Returns the object's state before a change, with the resourceVersion of that change. */
 function previousOf(
   { key, revision }: CachedObject,
   { backend, served, request }: Call,

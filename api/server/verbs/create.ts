@@ -1,4 +1,7 @@
-/** POST to a collection: body → decode → default → validate → admit → stored, in one transaction. */
+/**
+ * Handles create requests: decodes, defaults, validates and admits the object, then stores it in one
+ * transaction.
+ */
 import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
@@ -50,7 +53,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
     try {
       return objectAnswer(call, await create(call, wanted, { generated, dryRun, track, review }), 201);
     } catch (error) {
-      // What the server chose, a name, an address or a port, somebody else may have had a moment earlier.
+      // Retry if a concurrent request took the name, IP address or port that the server picked.
       const isBadLuck =
         (generated && hasReason(error, 'AlreadyExists')) ||
         (isTakenClaim(error) && wantsAllotment(call.served.kind, wanted));
@@ -59,7 +62,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   }
 }
 
-/** What others make of the draft, which is as little to be trusted. */
+/** Runs mutating admission on the draft. The result is untrusted, so it is sanitized like client input. */
 async function changedBy(review: Review, call: Call, draft: AnyObject): Promise<AnyObject> {
   const { served } = call;
   delete draft.metadata.annotations?.[podAnnotation];
@@ -91,7 +94,8 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // Others have seen a task as a Pod, and may have said what only a Pod can.
+  // Mutating webhooks see the task as a Pod and may set Pod-only fields. Preserve the annotation that holds
+  // them.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
   admit(call, object);
@@ -114,7 +118,7 @@ async function create(
   );
 }
 
-/** The path says which namespace; the body may say the same or nothing. */
+/** Sets the object's namespace from the URL. Throws BadRequest if the body names a different namespace. */
 function settleNamespace({ served, path }: Call, draft: AnyObject): void {
   const { namespace } = draft.metadata;
   if (namespace && namespace !== path.namespace && served.kind.namespaced)

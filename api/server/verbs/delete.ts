@@ -1,4 +1,7 @@
-/** DELETE of one object or of a selection of them: at once, or marked until grace and finalizers are through. */
+/**
+ * Handles delete and deletecollection. An object is removed immediately, or marked as terminating until its
+ * grace period and finalizers are done.
+ */
 
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { hasReason } from '../../meta/api-error.ts';
@@ -36,7 +39,10 @@ export async function deleteObject(call: Call): Promise<ApiResponse> {
   return type === 'removed' ? goneAnswer(call, object) : objectAnswer(call, object);
 }
 
-/** The objects as they were or are now; those that others removed meanwhile are left out. */
+/**
+ * Deletes all matching objects and returns their last state. Objects that were concurrently deleted are
+ * omitted.
+ */
 export async function deleteCollection(call: Call): Promise<ApiResponse> {
   const { backend, served, path, query } = call;
   const parameters = deleteParameters(query, deleteBody(call));
@@ -67,7 +73,7 @@ export function deleteOne(call: Call, key: string, parameters: DeleteParameters)
   const options = { ...parameters, author: authorOf(call) };
   call.audit.dryRun = parameters.dryRun;
   const decide = (current: CachedObject): Change => decideDelete(call, current, parameters);
-  // An eviction has been asked about as such.
+  // Skip DELETE admission for evictions, which have already been admitted as evictions.
   const review = call.path.subresource === undefined ? reviewOf(call, 'DELETE') : undefined;
   if (!review) return objects.change(call.served.kind, key, decide, options);
   const decideReviewed = async (current: CachedObject): Promise<Change> => {
@@ -78,7 +84,9 @@ export function deleteOne(call: Call, key: string, parameters: DeleteParameters)
   return objects.changeAfter(call.served.kind, key, decideReviewed, options);
 }
 
-/** Throws ApiError Conflict or Forbidden when this object must not be deleted so. */
+/**
+ * Checks preconditions, node restrictions and admission for a delete. Throws ApiError Conflict or Forbidden.
+ */
 export function checkDeletion(call: Call, old: AnyObject, { preconditions = {} }: DeleteParameters): void {
   const { kind } = call.served;
   checkPreconditions(kind, old, preconditions);
@@ -95,7 +103,10 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
   return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
 }
 
-/** That a task has ended, only its agent knows, or the controllers of a node that is gone; for all others it takes time. */
+/**
+ * Raises a zero grace period to one second, except for node agents and the controllers. Only they can know
+ * that a task has stopped or that its node no longer exists.
+ */
 function withGrace({ user }: Call, parameters: DeleteParameters): DeleteParameters {
   const knows = nodeNameOf(user) !== undefined || user.name === componentNames.controllers;
   return knows || parameters.gracePeriodSeconds !== 0 ? parameters : { ...parameters, gracePeriodSeconds: 1 };
@@ -118,8 +129,9 @@ function goneAnswer({ served: { kind } }: Call, object: CachedObject): ApiRespon
 }
 
 /**
- * POST nodes/{name}/removal: out of the cluster for good, its certificates included. The node itself may ask for it, as an
- * administrator may. The node goes last, so that whoever was interrupted can ask again. Throws ApiError NotFound.
+ * Handles POST nodes/{name}/removal, which permanently removes a node and revokes its certificates. An
+ * administrator or the node itself may call it. The Node is deleted last, so an interrupted request can be
+ * retried. Throws ApiError NotFound.
  */
 export async function removeNode(call: Call): Promise<ApiResponse> {
   const { backend, path, served } = call;
@@ -130,7 +142,7 @@ export async function removeNode(call: Call): Promise<ApiResponse> {
   return deleteObject(call);
 }
 
-/** In the place of what is known of an earlier node of the name. */
+/** Stores the removal record of a node, replacing any record of an earlier node with the same name. */
 async function remember({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
   const { kinds, objects, clock, random } = backend;
   const { group, version, plural } = names.ConfigMap;

@@ -1,8 +1,10 @@
 /**
- * POST {name}/eviction: a deletion that asks first. Who drains a node sends these and tries again on 429.
- * Granted while the disruption budgets over the task allow it. With the annotation `gantry.dev/stand-in: first`, on the
- * eviction or on the task, a task that serves is only marked as leaving, if its job may have one more (stand-in.ts): it
- * ends when another has taken its place, so no budget loses anything and none is asked.
+ * Handles POST {name}/eviction, which deletes a task only if its disruption budgets allow it. Drain clients
+ * retry on 429.
+ *
+ * If the eviction or the task has the annotation `gantry.dev/stand-in: first` and the job can run an extra
+ * replica, a serving task is only marked as leaving. It terminates after its replacement is ready, so
+ * availability does not drop and budgets are not checked.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -37,13 +39,16 @@ interface EvictionBody {
   deleteOptions?: unknown;
 }
 
-/** Throws ApiError BadRequest, NotFound, Conflict, or TooManyRequests where a budget cannot spare the task. */
+/**
+ * Evicts a task. Throws ApiError BadRequest, NotFound or Conflict, or TooManyRequests if a disruption budget
+ * would be violated.
+ */
 export async function evict(call: Call): Promise<ApiResponse> {
   const body = evictionOf(call);
   const key = keyOfCall(call);
   const parameters = deleteParameters(call.query, body.deleteOptions);
   const { cache, disruptions } = call.backend;
-  // A budget that was set before this request is one of those asked.
+  // Sync the cache, so that a budget created just before this request is enforced.
   await cache.waitUntilCurrent();
   const answer = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 };
   const job = jobWithStandIn(call, body);
@@ -51,7 +56,7 @@ export async function evict(call: Call): Promise<ApiResponse> {
     return jsonResponse(201, {
       ...answer,
       reason: leavingCondition,
-      message: 'ends when its stand-in is ready',
+      message: 'the task will terminate when its replacement is ready',
     });
   const before = cache.kind(names.Task).get(key)?.parse() as Task | undefined;
   await disruptions.keep([{ key, overrides: false }], (guard) =>
@@ -61,13 +66,13 @@ export async function evict(call: Call): Promise<ApiResponse> {
   return jsonResponse(201, answer);
 }
 
-/** Whoever looks for the task later finds who ended it, and what for. */
+/** Records an Event that says which user evicted the task and why. */
 async function tellWhy({ backend, user }: Call, task: Task, reason: string): Promise<void> {
   const { metadata, spec, status } = task;
-  // Asked again while it ends, or of no consequence.
+  // Skip tasks that are already terminating, unscheduled or finished.
   if (metadata.deletionTimestamp !== undefined || spec.nodeName === undefined || isTerminal(status.phase))
     return;
-  const message = [...(reason === '' ? [] : [reason]), `asked by ${user.name}`].join(', ');
+  const message = [...(reason === '' ? [] : [reason]), `requested by ${user.name}`].join(', ');
   const told = { ...task, status: { ...status, reason: 'Evicted', message } };
   await reportEvictions(backend, [told], { component: 'gantry-apiserver', type: 'Normal' });
 }
@@ -94,7 +99,7 @@ function reasonIn({ metadata }: EvictionBody): string {
   return typeof reason === 'string' ? reason.slice(0, 1024) : '';
 }
 
-/** The task's job, if the stand-in is to come first and can. */
+/** Returns the task's job if the eviction should start a replacement first and the job supports that. */
 function jobWithStandIn({ backend: { cache }, path }: Call, { metadata }: EvictionBody): Job | undefined {
   const task = cache.kind(names.Task).get(`${path.namespace}/${path.name}`)?.parse() as Task | undefined;
   const isAsked = [metadata, task?.metadata].some(
@@ -108,7 +113,9 @@ function jobWithStandIn({ backend: { cache }, path }: Call, { metadata }: Evicti
 
 const taskKind = anyKind(taskDefinition);
 
-/** False when the task does not serve: nothing is lost if it ends at once. */
+/**
+ * Marks a serving task as leaving. Returns false if the task is not serving and can be deleted immediately.
+ */
 async function markLeaving(
   call: Call,
   { job, parameters, message }: { job: Job; parameters: Parameters; message: string },
@@ -131,7 +138,7 @@ async function markLeaving(
   return isMarked;
 }
 
-/** Anew: the time it has for that counts from now. */
+/** Returns the task with a fresh leaving condition, which restarts the timeout for its replacement. */
 function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);
   const leaving = { type: leavingCondition, status: 'True', reason: 'Evicted', message } as const;

@@ -1,4 +1,7 @@
-/** GET of one object: from the watch cache, at a revision that is fresh enough for what was asked. */
+/**
+ * Handles get requests. Objects are served from the watch cache once it has reached the requested
+ * resourceVersion.
+ */
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
@@ -24,7 +27,10 @@ export async function getObject(call: Call): Promise<ApiResponse> {
   return objectAnswer(call, await readObject(call));
 }
 
-/** Throws ApiError NotFound, or Forbidden to a node that must not see it. */
+/**
+ * Reads the object named in the request. Throws ApiError NotFound, or Forbidden if a node or ingress proxy
+ * may not read it.
+ */
 export async function readObject(call: Call): Promise<CachedObject> {
   const { served, path, user } = call;
   const asOf = askedAsOf(call);
@@ -41,7 +47,7 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
-  // To whoever may not read it, what is there and what is not look the same.
+  // For these kinds, check access first, so that a node or proxy cannot learn whether an object exists.
   const mayTell = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
   if (!object && mayTell) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
@@ -56,13 +62,19 @@ export async function readObject(call: Call): Promise<CachedObject> {
   }
   const isSecret = kind.group === '' && kind.plural === 'secrets';
   if (isSecret && isIngressProxy(user) && !mayProxyRead(call))
-    throw forbiddenToNode(call, 'a proxy may only read secrets that its ingresses and gateways name');
+    throw forbiddenToNode(
+      call,
+      'the ingress proxy may only read secrets that are referenced by an Ingress or Gateway',
+    );
   if (!object) throw notFound(kind, path.name ?? '');
   refuseUnreadable(kind, object);
   return object;
 }
 
-/** People may have given the account more, also before it was that of the proxies. */
+/**
+ * Returns whether the ingress proxy may read a Secret: its metrics Secret, one referenced by an Ingress or
+ * Gateway, or one that an RBAC role grants to its service account.
+ */
 function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, grants } }: Call): boolean {
   const place = namespace === undefined ? {} : { namespace };
   const asked = { user, verb: 'get', group: '', resource: 'secrets', name, ...place } as const;
@@ -76,11 +88,11 @@ function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, 
 
 const settings = [names.ConfigMap, names.Secret].map(kindId);
 
-/** A revision whose state counts instead of now. */
+/** Parses the `asOf` parameter, which requests a ConfigMap or Secret as it was at an earlier revision. */
 function askedAsOf({ query, served: { kind } }: Call): number | undefined {
   const revision = countOf(query, 'asOf');
   if (revision !== undefined && !settings.includes(kindId(kind)))
-    throw badParameter('asOf', String(revision), 'is for ConfigMaps and Secrets');
+    throw badParameter('asOf', String(revision), 'is supported only for ConfigMaps and Secrets');
   return revision;
 }
 
@@ -99,13 +111,19 @@ async function find(call: Call): Promise<CachedObject | undefined> {
   return cache.kind(kind).get(key);
 }
 
-/** Must come before every read of the store at a revision that the caller chose. Throws ApiError Expired. */
+/**
+ * Throws ApiError Expired if the revision belongs to an earlier namespace with the same name. Call it before
+ * every store read at a client-supplied revision.
+ */
 export async function refuseFormerRevision(call: Call, revision: number): Promise<void> {
   const error = await formerRevisionError(call.backend, readOf(call), revision);
   if (error) throw error;
 }
 
-/** A revision in the future is asked for again later, as everywhere in the API. */
+/**
+ * Rethrows a store error. A read at a future revision becomes the standard retryable "Too large resource
+ * version" error.
+ */
 export function asReadError(error: unknown): never {
   if (error instanceof ApiError && error.reason === 'BadRequest')
     throw tooLargeVersion(`Too large resource version: ${error.message}`);

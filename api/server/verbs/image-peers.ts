@@ -1,8 +1,9 @@
 /**
- * GET nodes/{name}/imagepeers?digest=sha256:…: other nodes that have an image, for a node that wants it. A few of
- * them, at random, as Node objects with no more than it takes to reach their agents.
+ * Handles GET nodes/{name}/imagepeers?digest=sha256:…, which lets a node find peers to pull an image from.
+ * Returns a few random nodes that have the image, with only the fields needed to reach their agents.
  *
- * Invariant: a node learns where an image is whose digest it knows already, and nothing else of other nodes.
+ * Invariant: a node learns only the location of an image whose digest it already knows, and nothing else
+ * about other nodes.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -20,7 +21,7 @@ const mostPeers = 4;
 export async function imagePeers({ backend, path, query }: Call): Promise<ApiResponse> {
   const digest = query.get('digest') ?? '';
   if (!isDigest(digest))
-    throw new ApiError('BadRequest', `digest: want sha256:<64 hex digits>, not ${JSON.stringify(digest)}`);
+    throw new ApiError('BadRequest', `digest: must be sha256:<64 hex digits>, not ${JSON.stringify(digest)}`);
   const peers: object[] = [];
   for (const object of backend.cache.kind(names.Node).list({})) {
     const { digests, peer } = object.fact(peerFacts);
@@ -35,7 +36,7 @@ export async function imagePeers({ backend, path, query }: Call): Promise<ApiRes
 
 interface PeerFacts {
   digests: ReadonlySet<string>;
-  /** Absent when it cannot be asked. */
+  /** The minimal Node object to return. Unset if the node is not ready. */
   peer?: object;
 }
 

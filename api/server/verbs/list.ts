@@ -1,7 +1,6 @@
 /**
- * Lists. The first page comes from the watch cache at a revision that is fresh enough; later pages, and
- * lists at an exact revision, come from the store at the revision of the first, so that all pages
- * together are one snapshot.
+ * Handles list requests. The first page comes from the watch cache. Later pages, and lists at an exact
+ * resourceVersion, are read from the store at that revision, so that all pages form one consistent snapshot.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
@@ -51,7 +50,10 @@ async function converted(call: Call, objects: readonly CachedObject[]): Promise<
 
 const shownAtOnce = 100;
 
-/** Views and custom kinds are shown object by object, which takes its time: others get their turn in between. */
+/**
+ * Converts objects to the requested version or view. This is slow for views and custom kinds, so it
+ * periodically yields to the event loop.
+ */
 async function shownAs(kind: AnyKind, objects: readonly CachedObject[]): Promise<CachedObject[]> {
   const shown: CachedObject[] = [];
   const takesTime = kind.view !== undefined || kind.storageVersion !== undefined;
@@ -91,7 +93,7 @@ async function readPage(call: Call): Promise<Page> {
     await cache.waitUntilCurrent();
     return cachePage(call, { selection, limit, after: from.after });
   }
-  // A page of a version is a page of exactly that version, unless the client says otherwise.
+  // With both resourceVersion and limit, resourceVersionMatch defaults to Exact.
   const isExact = match === 'Exact' || (match === undefined && limit !== Number.POSITIVE_INFINITY);
   if (isExact && revision) return storePage(call, { selection, limit, after: '' }, revision);
   if (revision === undefined) await cache.waitUntilCurrent();
@@ -99,7 +101,7 @@ async function readPage(call: Call): Promise<Page> {
   return cachePage(call, { selection, limit, after: '' });
 }
 
-/** None, 0 and less: everything. */
+/** Parses the `limit` parameter. An unset, zero or negative value means no limit. */
 function limitOf(query: URLSearchParams): number {
   const limit = numberOf(query, 'limit') ?? 0;
   return limit > 0 ? limit : Number.POSITIVE_INFINITY;
@@ -128,7 +130,7 @@ const storePageKeys = 500;
 
 async function storePage(call: Call, request: PageRequest, revision: Revision): Promise<Page> {
   if (call.backend.cache.isComputed(call.served.kind)) {
-    // It has no past: the present is the nearest to it.
+    // Computed kinds have no stored history, so serve their current state.
     await call.backend.cache.waitFor(revision);
     return cachePage(call, request);
   }
@@ -140,7 +142,7 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
   const objects: CachedObject[] = [];
   let after = request.after === '' ? '' : kindKeys + request.after;
   for (;;) {
-    // How many keys it takes to find enough that match, nobody knows.
+    // With a selector, the number of keys needed to fill the page is unknown, so read a full batch.
     const wanted = all ? Math.min(limit - objects.length, storePageKeys) : storePageKeys;
     const page = await call.backend.store
       .list(prefix, { revision, limit: wanted, ...(after === '' ? {} : { after }) })
@@ -155,11 +157,14 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
       const more = page.more || objects.length > limit;
       return { objects: objects.slice(0, limit), revision, more, remaining };
     }
-    if (call.request.signal.aborted) throw new ApiError('Timeout', 'nobody waits for the answer any more');
+    if (call.request.signal.aborted) throw new ApiError('Timeout', 'the client closed the request');
   }
 }
 
-/** The snapshot is gone: the client may begin again, or go on in the current state with the token given here. */
+/**
+ * Adds a new continue token to an Expired error. The client can restart the list, or use the token to
+ * continue at the current revision.
+ */
 function withFreshToken(error: unknown, after: string): unknown {
   if (!hasReason(error, 'Expired') || after === '') return error;
   const token = encodeContinue({ revision: 0, after });

@@ -1,4 +1,4 @@
-/** GET tasks/{name}/log: the API server fetches the text from the node's agent and passes it on as it comes. */
+/** Handles GET tasks/{name}/log by streaming the log from the node agent to the client. */
 
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
@@ -39,13 +39,17 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
 
 interface WantedLog {
   task: Task;
-  /** The agent refuses the log of a task that is older: it belonged to an earlier namespace of the same name. */
+  /**
+   * The agent rejects requests for tasks older than this time, because they belonged to an earlier namespace
+   * with the same name.
+   */
   notBefore?: string | undefined;
 }
 
 /**
- * With `uid` and `node`, as the journal tells them: a task that is not there any more. Its node has the log, and the names of its
- * containers.
+ * Builds a placeholder for a deleted task from the `uid` and `node` parameters, which clients get from the
+ * journal. The node may still have the log. Returns undefined if the parameters are unset or the task still
+ * exists.
  */
 function goneTask({ backend, query, path, served }: Call): Task | undefined {
   const uid = validParameter(query, 'uid', dnsLabelError);
@@ -87,8 +91,9 @@ async function ownLog(call: Call, { task, notBefore }: WantedLog): Promise<Async
 }
 
 /**
- * The node is gone, or has let go of the log: the others may have copies, as agents with `--log-archive` write them to one place. A few are
- * asked, as one may have just died. Undefined: there is none.
+ * Fetches an archived log through another node, for use when the task's node is unavailable or has deleted
+ * the log. Agents with `--log-archive` share one archive. Tries a few nodes in case one is down, and returns
+ * undefined if no copy is found.
  */
 async function copiedLog(
   call: Call,

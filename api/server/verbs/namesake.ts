@@ -1,6 +1,7 @@
 /**
- * Two groups have Jobs and CronJobs, and kubectl's plain words mean those of batch/v1. In earlier releases they meant
- * Gantry's, so a NotFound error names Gantry's object of that name, and a list by kubectl warns when it leaves some out.
+ * Adds hints for the Job and CronJob kinds, which exist in both batch/v1 and gantry.dev. In kubectl, plain
+ * `jobs` and `cronjobs` mean batch/v1, but in earlier releases they meant Gantry's kinds. A NotFound error
+ * therefore mentions a Gantry object with the same name, and a kubectl list warns if it omits Gantry objects.
  */
 import { type KindNames, names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
@@ -19,12 +20,15 @@ export async function orNamesake<T>(call: Call, handle: (call: Call) => Promise<
     if (!namesake) throw error;
     const { message, details } = error as ApiError;
     const [shortName] = namesake.shortNames;
-    const hint = `there is one of ${namesake.group}: kubectl get ${shortName} ${call.path.name}`;
+    const hint = `an object with this name exists in ${namesake.group}: kubectl get ${shortName} ${call.path.name}`;
     throw new ApiError('NotFound', `${message}; ${hint}`, details);
   }
 }
 
-/** Only for kubectl, which resolves plain words; every other client names the group that it means. */
+/**
+ * Warns that a batch/v1 list omits Gantry's jobs. Only kubectl gets the warning, because other clients
+ * specify the API group explicitly.
+ */
 function warnOfNamesakes({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
   const kind = ownKinds.find(({ plural }) => plural === resource);
   if (!kind || !String(request.headers['user-agent']).startsWith('kubectl')) return;
@@ -40,7 +44,10 @@ function warnOfNamesakes({ backend, path: { resource, namespace }, request, user
   }
 }
 
-/** Not one of the jobs that Gantry runs for its proxies, or for a Deployment or another kind of Kubernetes. */
+/**
+ * Returns false for jobs that Gantry creates internally, for its proxies or for a Kubernetes workload such as
+ * a Deployment.
+ */
 function isUsersOwn(object: AnyObject): boolean {
   const owner = controllerOf(object);
   return owner
@@ -48,7 +55,9 @@ function isUsersOwn(object: AnyObject): boolean {
     : object.metadata.namespace !== systemNamespace;
 }
 
-/** Of whom the user may know. */
+/**
+ * Returns the gantry.dev kind that has an object with the requested name, if the user may read that object.
+ */
 function namesakeOf({ backend, path: { resource, namespace, name }, user }: Call): KindNames | undefined {
   const kind = ownKinds.find(({ plural }) => plural === resource);
   if (!kind || namespace === undefined || name === undefined) return undefined;

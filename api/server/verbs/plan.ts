@@ -1,4 +1,7 @@
-/** POST /apis/gantry.dev/v1/plans, and POST tasks/{name}/binding, Kubernetes' form of a plan with one bind. */
+/**
+ * Handles POST /apis/gantry.dev/v1/plans, which binds and evicts tasks in bulk, and POST
+ * tasks/{name}/binding, the Kubernetes equivalent for a single bind.
+ */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
@@ -29,7 +32,10 @@ export async function bindTask(call: Call): Promise<ApiResponse> {
   return jsonResponse(201, success(request));
 }
 
-/** The same for a binding that is sent to the collection of all, as clients in Python do. */
+/**
+ * Handles a Binding posted to the `bindings` collection, which the Python client uses. The Pod's name is in
+ * the body.
+ */
 export async function bindNamed(call: Call): Promise<ApiResponse> {
   const body = jsonBody(call);
   const { name } = fieldsOf(isJsonObject(body) ? body['metadata'] : undefined);
@@ -37,7 +43,7 @@ export async function bindNamed(call: Call): Promise<ApiResponse> {
   return bindTask({ ...call, path: { ...call.path, name } });
 }
 
-/** Results in the order of the binds. */
+/** Commits a scheduler plan and returns one result per bind, in order. */
 export async function postPlan(backend: Backend, body: unknown): Promise<ApiResponse> {
   const plan = planOf(fieldsOf(body));
   const outcomes = await commitPlan(backend, plan);
@@ -59,7 +65,7 @@ function planOf(body: Fields): Plan {
   const binds = itemsOf(body, 'binds').map((item, at) => bindRequestOf(item, `binds[${at}].node`));
   const evictions = itemsOf(body, 'evictions').map(evictionOf);
   if (evictions.length > 0 && mode !== 'AllOrNothing')
-    throw new ApiError('BadRequest', 'mode: a plan with evictions of its own is AllOrNothing');
+    throw new ApiError('BadRequest', 'mode: must be AllOrNothing if the plan has top-level evictions');
   return { mode, revision: revisionOf(revision), binds, evictions };
 }
 
@@ -72,14 +78,15 @@ function revisionOf(value: unknown): number | undefined {
 function itemsOf(body: Fields, field: string): Fields[] {
   const items = body[field] ?? [];
   if (!Array.isArray(items)) throw new ApiError('BadRequest', `${field}: must be a list`);
-  if (items.length > maxItems) throw new ApiError('BadRequest', `${field}: at most ${maxItems} at once`);
+  if (items.length > maxItems)
+    throw new ApiError('BadRequest', `${field}: must have at most ${maxItems} items`);
   return items.map(fieldsOf);
 }
 
 function evictionOf(item: Fields): EvictionRequest {
   const { reason = 'Evicted', message = '', overridesBudget = false } = item;
   if (typeof reason !== 'string' || typeof message !== 'string')
-    throw new ApiError('BadRequest', 'the reason and the message of an eviction are text');
+    throw new ApiError('BadRequest', 'the reason and message of an eviction must be strings');
   if (typeof overridesBudget !== 'boolean')
     throw new ApiError('BadRequest', 'overridesBudget: must be true or false');
   return { ...taskOf(item), reason, message, overridesBudget };

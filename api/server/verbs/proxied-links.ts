@@ -1,19 +1,20 @@
 /**
- * Pages behind a proxy do not know where they are seen: a link to `/style.css` has to begin with the proxy's own path.
- * Pure.
+ * Rewrites links in proxied HTML pages, which do not know that they are served behind a proxy. A link to
+ * `/style.css` gets the proxy path as a prefix. Pure functions.
  */
 
 const attributes = 'href|src|action|formaction|poster|background|longdesc|data|cite';
 const rootedLink = new RegExp(`(\\s(?:${attributes})\\s*=\\s*["']?)/(?!/)`, 'gi');
 
-/** Text that may be the beginning of a tag is held back no longer than this. */
+/** The maximum number of bytes buffered while waiting for the end of an HTML tag. */
 const longestTag = 64 * 1024;
 
-/** A page, piece by piece, with its links to the root of the server below `prefix`. */
+/** Streams an HTML page and adds `prefix` to its root-relative links. */
 export async function* withLinksBelow(prefix: string, page: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let rest = '';
   for await (const piece of page) {
-    // Every byte is a character: what is no tag stays as it is, whatever its encoding.
+    // Decode as latin1, which maps bytes one to one, so that content in any encoding passes through
+    // unchanged.
     const text = rest + piece.toString('latin1');
     const lastTag = text.lastIndexOf('<');
     const end = lastTag < 0 || text.length - lastTag > longestTag ? text.length : lastTag;
@@ -27,7 +28,10 @@ function linksBelow(prefix: string, text: string): string {
   return text.replace(/<[a-z][^<>]*/gi, (tag) => tag.replace(rootedLink, `$1${prefix}/`));
 }
 
-/** Where a redirect leads, as the client has to ask for it. `host`: what the server behind took for its own name. */
+/**
+ * Rewrites a redirect's Location so that it goes through the proxy. `host` is the Host header that the
+ * backend received.
+ */
 export function locationBelow(prefix: string, location: string, host: string | undefined): string {
   if (/^\/(?!\/)/.test(location)) return prefix + location;
   if (!URL.canParse(location) || new URL(location).host !== host) return location;

@@ -1,6 +1,6 @@
 /**
- * A request as it goes on to a server behind a port of a task, and the answer as it comes back. Who asks is told to
- * nobody: neither tokens nor certificates pass.
+ * Forwards a request to an HTTP server on a task's port and returns its response. The caller's identity,
+ * tokens and certificates are never forwarded.
  */
 import {
   type ClientRequest,
@@ -15,24 +15,24 @@ import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import { locationBelow, withLinksBelow } from './proxied-links.ts';
 
 export interface Passage {
-  /** Path of the proxy: `/api/v1/namespaces/default/pods/web:8080/proxy`. */
+  /** The path of the proxy endpoint, such as `/api/v1/namespaces/default/pods/web:8080/proxy`. */
   prefix: string;
-  /** Path and query behind it. */
+  /** The path and query to request from the backend. */
   path: string;
   isSecure: boolean;
-  /** Instead of those of the same names. */
+  /** Headers that override the request's headers of the same name. */
   headers?: Readonly<Record<string, string | string[]>>;
   connect(): Promise<Duplex>;
 }
 
-/** Of one connection alone (RFC 9110, 7.6.1). */
+/** Hop-by-hop headers, which must not be forwarded (RFC 9110, 7.6.1). */
 const hopHeaders = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding'];
 const ownHeaders = ['authorization', 'accept-encoding'];
 
-/** Throws ApiError ServiceUnavailable when nobody answers. */
+/** Forwards the request. Throws ApiError ServiceUnavailable if the backend is unreachable. */
 export async function passOn(request: ApiRequest, passage: Passage): Promise<ApiResponse> {
   const port = await passage.connect();
-  // A server of a task's own has no certificate that anybody could check.
+  // Skip certificate verification, because there is no CA against which to verify a task's own server.
   const socket = passage.isSecure ? connectTls({ socket: port, rejectUnauthorized: false }) : port;
   readOnWhenUnheard(socket);
   const sent = httpRequest({
@@ -44,7 +44,8 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
   });
   const answered = answerOf(sent);
   const body = Readable.from(request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]));
-  // No pipeline: it would destroy a request that was answered early, and what is not yet read of the answer with it.
+  // Avoid stream.pipeline: if the backend responds early, it would destroy the request and the unread part of
+  // the response.
   body.on('error', (error) => sent.destroy(error)).pipe(sent);
   sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;
@@ -61,8 +62,8 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
 }
 
 /**
- * A server may answer and hang up before it has heard all of a request. Node.js closes a socket that takes no more, and the answer
- * in it with it. What cannot be written is dropped instead: reading comes to the answer, or to the end.
+ * Ignores EPIPE and ECONNRESET on writes. A backend may respond and close before reading the whole request,
+ * and Node.js would then destroy the socket and lose the unread response.
  */
 function readOnWhenUnheard(socket: Duplex): void {
   const unlessHungUp = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) =>

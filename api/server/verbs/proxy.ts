@@ -1,7 +1,10 @@
 /**
- * Requests that are passed on: to a port of a task, to one of the tasks behind a service, to a node's agent.
+ * Handles the proxy subresource, which forwards requests to a task's port, to one of a Service's tasks, or to
+ * a node agent:
  *
- *   pods/[https:]NAME[:PORT]/proxy/PATH    services/[https:]NAME[:PORT]/proxy/PATH    nodes/NAME/proxy/PATH
+ *   pods/[https:]NAME[:PORT]/proxy/PATH
+ *   services/[https:]NAME[:PORT]/proxy/PATH
+ *   nodes/NAME/proxy/PATH
  */
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
@@ -21,11 +24,11 @@ import { taskOf } from './task-container.ts';
 interface Addressed {
   isSecure: boolean;
   name: string;
-  /** Number or name; '' when none was said. */
+  /** The port number or name, or '' if none was specified. */
   port: string;
 }
 
-/** `https:web:8080`. */
+/** Parses a proxy target such as `https:web:8080`. */
 function addressed({ path: { name: text = '' } }: Call): Addressed {
   const parts = text.split(':');
   const isSecure = parts.length === 3 && parts[0] === 'https';
@@ -61,7 +64,7 @@ async function toPort(
   return passOn(request, { ...placeOf(call), isSecure, connect });
 }
 
-/** Links of a page are relative to it: without the slash they would lead elsewhere. */
+/** Redirects to the same URL with a trailing slash, so that the page's relative links resolve correctly. */
 function withSlash(url: string): ApiResponse {
   const [path, ...query] = url.split('?');
   const location = [`${path}/`, ...query].join('?');
@@ -71,12 +74,15 @@ function withSlash(url: string): ApiResponse {
 function placeOf({ request: { url }, path: { proxied = '' } }: Call): { prefix: string; path: string } {
   const [path = '', ...query] = url.split('?');
   const prefix = path.slice(0, path.length - proxied.length);
-  // Clients in Python escape the slashes of a path, too.
+  // The Python client also escapes the slashes in the path.
   const behind = proxied.replace(/%2f/gi, '/') || '/';
   return { prefix, path: [behind, ...query].join('?') };
 }
 
-/** What an agent measures, and whether it is well. Commands and logs have verbs of their own, with rights of their own. */
+/**
+ * The agent paths that the node proxy exposes: health and metrics. Exec and logs are excluded because they
+ * have their own subresources and permissions.
+ */
 const shownOfNodes = /^\/(healthz|metrics|stats)(\/|$)/;
 
 export async function proxyToNode(call: Call): Promise<ApiResponse> {
@@ -86,9 +92,9 @@ export async function proxyToNode(call: Call): Promise<ApiResponse> {
   if (!node) throw notFound(names.Node, name);
   const client = agentClient(backend);
   const url = new URL(`${agentAddress(node)}${placeOf(call).path}`);
-  // Looked at as the agent gets it: without dot segments.
+  // Check the normalized path, without dot segments, because that is what the agent receives.
   if (request.method !== 'GET' || !shownOfNodes.test(url.pathname))
-    throw new ApiError('NotFound', 'of a node, GET /healthz, /metrics and /stats are shown here');
+    throw new ApiError('NotFound', 'the node proxy supports only GET /healthz, /metrics and /stats');
   const answer = await client.stream(url, request.signal);
   return bytesResponse(200, answer, { 'content-type': answer.headers?.['content-type'] ?? 'text/plain' });
 }
