@@ -1,9 +1,10 @@
 /**
- * Another build of Gantry for this machine, from an administrator: unpacked, tried whether it runs here, and handed to the
- * program that has all processes of the machine run from it, this one too.
+ * The agent's upgrade API. An administrator uploads a Gantry build, which is unpacked and passed to the
+ * upgrade program. That program checks that the build runs, and restarts all Gantry processes on the machine
+ * from it, including this agent.
  *
- *   PUT /release?version=0.1.0+1a2b3c4   the archive is the body
- *   GET /release                         how that went (ReleaseOutcome)
+ *   PUT /release?version=0.1.0+1a2b3c4   uploads the build archive
+ *   GET /release                         returns the result (ReleaseOutcome)
  */
 import { closeSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -13,16 +14,19 @@ import { ApiError } from '../api/meta/api-error.ts';
 import { type HttpServer, queryOf } from '../client/transport/http-server.ts';
 import { outputTo } from '../lib/output-to.ts';
 
-/** `outcome.json` beside the builds. */
+/** The result of an upgrade, stored as `outcome.json` in the releases directory. */
 export interface ReleaseOutcome {
   version: string;
   state: 'trying' | 'runs' | 'went-back';
-  /** Why it went back. */
+  /** The reason why the upgrade was rolled back. */
   message?: string;
 }
 
 export interface ReleaseRequestsOptions {
-  /** Of `gantry server` and `join`: /etc/gantry, /var/lib/gantry, /run/gantry. Absent: others look after the processes here. */
+  /**
+   * The directories of a `gantry server` or `gantry join` installation: /etc/gantry, /var/lib/gantry and
+   * /run/gantry. Unset if the agent is managed in another way.
+   */
   machine?: readonly string[];
   programs: { node: string; directory: string };
 }
@@ -50,7 +54,7 @@ export class ReleaseRequests {
     if (data !== undefined) return data;
     throw new ApiError(
       'Conflict',
-      "this node was not set up by 'gantry server' or 'gantry join': whoever starts its agent chooses the build",
+      "this node was not set up by 'gantry server' or 'gantry join', so it cannot be upgraded remotely; restart its agent from the new build instead",
     );
   }
 
@@ -58,7 +62,7 @@ export class ReleaseRequests {
     const { machine = [], programs } = this.#options;
     const data = this.#data();
     const release = await takeRelease(archive, { directory: releasesIn(data), version });
-    // That of an earlier try would pass for this one's.
+    // Remove the result of an earlier upgrade, so that it is not mistaken for this one's.
     await rm(outcomeFile(data), { force: true });
     const { execa } = await import('execa');
     const log = openSync(join(data, 'logs/upgrade.log'), 'a');
@@ -76,12 +80,16 @@ export class ReleaseRequests {
 export const releasesIn = (data: string): string => join(data, 'releases');
 export const outcomeFile = (data: string): string => join(releasesIn(data), 'outcome.json');
 
-/** Unpacks it below `directory`, and gives where. Throws ApiError BadRequest for half an archive. */
+/**
+ * Unpacks a build archive under `directory` and returns its path. Throws ApiError BadRequest if the archive
+ * is incomplete.
+ */
 export async function takeRelease(
   archive: Readable,
   { directory, version }: { directory: string; version: string },
 ): Promise<string> {
-  if (!/^[\d.]+\+\w+$/.test(version)) throw new ApiError('BadRequest', 'version: want 0.1.0+1a2b3c4');
+  if (!/^[\d.]+\+\w+$/.test(version))
+    throw new ApiError('BadRequest', 'version: must have the form 0.1.0+1a2b3c4');
   const release = join(directory, version);
   const draft = `${release}.part`;
   await rm(draft, { recursive: true, force: true });
@@ -93,9 +101,9 @@ export async function takeRelease(
   });
   if (exitCode !== 0) {
     await rm(draft, { recursive: true, force: true });
-    throw new ApiError('BadRequest', `the build did not arrive whole: ${stderr.trim()}`);
+    throw new ApiError('BadRequest', `the build archive is incomplete or corrupt: ${stderr.trim()}`);
   }
-  // One that is there may run: it is the same.
+  // Do not replace an existing directory for this version. It has the same content and may be in use.
   const isThere = (await readdir(directory)).includes(version);
   await (isThere ? rm(draft, { recursive: true }) : rename(draft, release));
   return release;

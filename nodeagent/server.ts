@@ -1,14 +1,16 @@
 /**
- * The agent's own HTTPS server, for the API server and administrators. Mutual TLS: no request is looked
- * at before the caller's certificate is. The API server calls on behalf of users, so it may not use /images or /release.
+ * The agent's HTTPS server, for the API server and administrators. It uses mutual TLS and checks the caller's
+ * certificate before handling any request. The API server calls on behalf of users, so it may not use /images
+ * or /release.
  *
- *   GET /healthz   GET /metrics   GET /stats/summary   GET /metrics/resource   GET /metrics/cadvisor   (usage: stats/usage-sampler.ts)
- *   GET /logs/{namespace}/{task}/{container}   (logs/log-requests.ts)
- *   GET|PUT|POST /images…   (images/image-requests.ts)
- *   GET|PUT /release   another build of Gantry (release-requests.ts)
- *   GET /blobs/{digest}   parts of images: for other nodes, who get nothing else
- *   GET|POST /messages/{namespace}/{task}   between executors and their schedulers (executors/message-requests.ts)
- *   GET /exec/…   GET /attach/…   GET /portforward/…   (WebSockets: streams/stream-server.ts)
+ *   GET /healthz, /metrics
+ *   GET /stats/summary, /metrics/resource, /metrics/cadvisor   resource usage (stats/usage-sampler.ts)
+ *   GET /logs/{namespace}/{task}/{container}                   logs (logs/log-requests.ts)
+ *   GET|PUT|POST /images…                                      images (images/image-requests.ts)
+ *   GET|PUT /release                                           upgrades (release-requests.ts)
+ *   GET /blobs/{digest}                                        image blobs; the only route open to other nodes
+ *   GET|POST /messages/{namespace}/{task}                      Mesos messages (executors/message-requests.ts)
+ *   GET /exec/…, /attach/…, /portforward/…                     WebSockets (streams/stream-server.ts)
  */
 import type { IncomingMessage } from 'node:http';
 import type { Server } from 'node:https';
@@ -29,11 +31,11 @@ import type { StreamServer } from './streams/stream-server.ts';
 export interface AgentServerOptions extends LogRequestsOptions {
   nodeName: string;
   tls: { ca: string; cert: string; key: string };
-  /** What else can be asked for here. */
+  /** The components that register additional routes. */
   parts: readonly { serve(server: HttpServer): void }[];
-  /** What is used; without it, nothing is measured here. */
+  /** Serves resource usage. If unset, the usage routes return NotFound. */
   stats?: Pick<StatsServer, 'summary' | 'resourceMetrics' | 'containerMetrics'>;
-  /** Commands and ports; without it, requests for them find nothing. */
+  /** Serves exec, attach and port-forward. If unset, those routes do not exist. */
   streams?: StreamServer;
   logger: Logger;
 }
@@ -56,10 +58,10 @@ export class AgentServer {
     this.#connections = new ClientConnections(options.tls.ca);
     const { parts, streams, logger } = options;
     const tls = { ...options.tls, requestCert: true, rejectUnauthorized: true, minVersion };
-    // Archives of images come as slowly as they come.
+    // No request timeout, because uploading an image archive can take arbitrarily long.
     this.#server = httpServer({ admit: (request) => this.#admit(request), tls, requestTimeoutMs: 0, logger });
     this.#connections.track(this.#server.server as unknown as Server);
-    // Parts read what is sent to them as it comes.
+    // Do not parse request bodies. Route handlers stream them.
     this.#server.removeAllContentTypeParsers();
     this.#server.addContentTypeParser('*', (_request, _payload, done) => done(null));
     this.#server.setNotFoundHandler(({ url }) => {
@@ -75,19 +77,22 @@ export class AgentServer {
       });
   }
 
-  /** Refuses these certificates from now on, and closes the connections that they have open. */
+  /** Rejects the revoked certificates from now on, and closes their open connections. */
   revoke(revocations: Revocations): void {
     this.#revocations = revocations;
     this.#connections.closeWhere((certificate) => revocations.of(certificate) !== undefined);
   }
 
-  /** For new connections. Throws when certificate and key do not belong together; then nothing has changed. */
+  /**
+   * Replaces the TLS configuration for new connections. Throws, and changes nothing, if the certificate and
+   * key do not match.
+   */
   renew(tls: AgentServerOptions['tls']): void {
     (this.#server.server as unknown as Server).setSecureContext({ ...tls, minVersion });
     this.#connections.trust(tls.ca);
   }
 
-  /** Gives the port it listens on; 0 asks for a free one. */
+  /** Starts listening and returns the port. Pass 0 to use any free port. */
   listen(host: string, port: number): Promise<number> {
     return listenOn(this.#server, { host, port });
   }
@@ -126,7 +131,10 @@ export class AgentServer {
   #stats(): NonNullable<AgentServerOptions['stats']> {
     const { stats } = this.#options;
     if (stats) return stats;
-    throw new ApiError('NotFound', 'this agent measures no usage: its tasks are plain processes');
+    throw new ApiError(
+      'NotFound',
+      'resource usage is not available on this node, which runs tasks as plain processes',
+    );
   }
 }
 
@@ -135,7 +143,7 @@ function admit(request: IncomingMessage): void {
   if (isInGroup(socket, adminGroup) || (isInGroup(socket, nodeGroup) && isForNodes(request))) return;
   if (!isApiServer(socket)) throw untrusted();
   if (!apiServerPaths.test(request.url ?? ''))
-    throw new ApiError('Forbidden', "only administrators may use a node's images and releases");
+    throw new ApiError('Forbidden', "only administrators may access a node's image and release endpoints");
 }
 
 function upgrade(streams: StreamServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {

@@ -12,7 +12,7 @@ import {
   toolEnvironment,
 } from './command.ts';
 
-/** Like `tryCommand`. */
+/** Like `tryCommand` in command.ts: runs a tool without throwing on a non-zero exit code. */
 export function tryStartCommand(
   command: string,
   args: readonly string[],
@@ -30,7 +30,7 @@ export function tryStartCommand(
     const options = { cwd, env, signal, encoding, ...limits };
     const child = execFile(command, args, options, (error, stdout, stderr) => {
       const exitCode = error ? error.code : 0;
-      const why = error?.killed ? `ended after ${timeoutMs} ms` : (error?.message ?? '');
+      const why = error?.killed ? `timed out after ${timeoutMs} ms` : (error?.message ?? '');
       resolve({
         exitCode: typeof exitCode === 'number' ? exitCode : undefined,
         stdout,
@@ -42,7 +42,7 @@ export function tryStartCommand(
   });
 }
 
-/** Like `runCommand`. */
+/** Like `runCommand` in command.ts: returns the tool's stdout, and throws if it fails. */
 export async function runStartCommand(
   command: string,
   args: readonly string[],

@@ -1,4 +1,7 @@
-/** Tells the API server what has become of the node's tasks, and which of them it may let go of, until it knows. */
+/**
+ * Reports task statuses to the API server and confirms the deletion of cleaned-up tasks, retrying until it
+ * succeeds.
+ */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -17,22 +20,25 @@ import { taskStatus } from './task/task-status.ts';
 export interface ReportOptions {
   client: Client;
   node: NodeFacts;
-  /** Runs tasks that programs of frameworks run themselves; absent: they wait. */
+  /** Manages the tasks that Mesos executors run. If unset, such tasks stay pending. */
   executors?: Executors;
-  /** The recent usage of a task; absent where nothing is measured. */
+  /** Returns a task's recent resource usage. Unset if the node does not measure usage. */
   usageOf?: (uid: string) => Task['status']['usage'];
   logger: Logger;
   clock?: Clock;
 }
 
-/** What is known of a task: its object at the API server, and the agent's record. */
+/** Looks up a task's API object and the agent's local record by uid. */
 export interface KnownTasks {
   object: (uid: string) => Task | undefined;
   record: (uid: string) => TaskRecord | undefined;
 }
 
 const writers = 8;
-/** Ends are to be known soon after the API server can be reached again. */
+/**
+ * The maximum backoff is short, so that terminal statuses are reported soon after the API server becomes
+ * reachable again.
+ */
 const backoff = { baseMs: 5, maxMs: 5000 };
 
 export class TaskReports {
@@ -59,7 +65,7 @@ export class TaskReports {
     this.#due.add(uid);
   }
 
-  /** What has not been said by now stays unsaid. */
+  /** Drops all pending reports and stops retrying failed ones. */
   halt(): void {
     this.#halted = true;
     this.#due.clear();
@@ -78,7 +84,7 @@ export class TaskReports {
         this.#due.forget(uid);
       } catch (error) {
         if (!this.#halted) this.#due.retry(uid);
-        this.#options.logger.debug({ uid, err: error }, 'status not written, retrying');
+        this.#options.logger.debug({ uid, err: error }, 'failed to update the task status; will retry');
       }
       this.#due.done(uid);
     }
@@ -119,7 +125,7 @@ export class TaskReports {
       await client.patch(Task, keyOfTask(task), patch, { subresource: 'status' });
     } catch (error) {
       if (!hasReason(error, 'NotFound', 'Invalid', 'Conflict')) throw error;
-      logger.info({ task: task.metadata.name, err: error }, 'the status was refused');
+      logger.info({ task: task.metadata.name, err: error }, 'the API server rejected the task status update');
     }
   }
 

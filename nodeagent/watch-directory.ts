@@ -1,7 +1,13 @@
-/** Changes in a directory, told by inotify: of that the kernel has little, and all processes of a user share it. */
+/**
+ * Watches a directory with inotify. The kernel allows few inotify instances, and all processes of a user
+ * share that limit.
+ */
 import { type FSWatcher, watch } from 'node:fs';
 
-/** Undefined where there is no room for another: who asks has to look by himself. */
+/**
+ * Returns the watcher, or undefined if it cannot be created (as when the inotify limit is reached). The
+ * caller must then poll.
+ */
 export function watchDirectory(
   directory: string,
   listener: (name: string | null) => void,

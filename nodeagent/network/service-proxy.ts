@@ -1,6 +1,6 @@
 /**
- * Keeps the kernel's table of service addresses in step with what the node knows of services. The table stays
- * when the agent ends: its tasks run on, and go on to reach services.
+ * Keeps the nftables rules for Service IPs in sync with the node's Services and endpoints. The rules stay in
+ * place when the agent exits, so that running tasks can still reach Services.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { defaultNamespace } from '../../api/kinds/names.ts';
@@ -27,27 +27,32 @@ import { Waker, type WakerOptions } from './waker.ts';
 export interface ServiceProxyOptions {
   data: ServiceData;
   node: string;
-  /** One, or one of each IP family. */
+  /** The node's addresses, at most one per IP family. */
   nodeAddresses: readonly string[];
-  /** Gives the addresses of its tasks that have some of their own, a range for each family. */
+  /** Returns the node's task CIDRs, one per IP family. */
   taskRanges?: () => readonly string[];
-  /** For who connects to a service without tasks. */
+  /** The client used to report demand when a connection arrives for a Service that is scaled to zero. */
   client: Client;
   isAllowed?: WakerOptions['isAllowed'];
   logger: Logger;
   clock?: Clock;
 }
 
-/** Changes are put through at once; this often the table is looked after anyway, in case somebody flushed it. */
+/**
+ * The resync interval, which restores the rules if another program flushed them. Service changes are applied
+ * immediately.
+ */
 const intervalMs = 60_000;
-/** The kernel drops a route with its link, and nobody else would make it again. */
+/**
+ * How often the route to the Service CIDR is restored. The kernel drops a route when its interface goes down.
+ */
 const routesIntervalMs = 5_000;
 
-/** A table of the kernel, for what is of its IP family. */
+/** The state of the nftables table for one IP family. */
 interface FamilyTable extends FamilyWords {
   nodeAddress: string;
   keptTargets: Record<keyof typeof keptWays, KeptTargets>;
-  /** IDs in the table that is in place; undefined: to be looked up. */
+  /** The session affinity set IDs in the installed table. If undefined, they must be read from the kernel. */
   known: string[] | undefined;
 }
 
@@ -55,7 +60,7 @@ export class ServiceProxy {
   readonly #options: ServiceProxyOptions;
   readonly #loop: Loop;
   readonly #routes: Loop;
-  /** By address of the node: the range of services that it leads. */
+  /** The Service CIDR to route, keyed by the node address in the same IP family. */
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
   readonly #waker: Waker;
@@ -87,7 +92,10 @@ export class ServiceProxy {
     });
   }
 
-  /** Resolves when the first table is in place; rejects when this node can have none. */
+  /**
+   * Starts the proxy. Resolves when the first table is installed, and rejects if nftables does not work on
+   * this node.
+   */
   async start(): Promise<void> {
     await this.#apply();
     this.#options.data.onChange(() => this.#loop.wake());
@@ -96,7 +104,7 @@ export class ServiceProxy {
     this.#demand.start();
   }
 
-  /** What goes into the rules beside services has changed. */
+  /** Triggers a sync after an input other than Services has changed, such as the task CIDR. */
   wake(): void {
     this.#loop.wake();
   }
@@ -109,28 +117,31 @@ export class ServiceProxy {
 
   async #apply(): Promise<void> {
     const { data, node, nodeAddresses } = this.#options;
-    // Nothing known is not nothing there: what an agent before this one put in stays.
+    // While the Services are unknown, leave the rules of the previous agent process in place.
     const services = data.isKnown ? data.services() : undefined;
     if (services === undefined) return this.#probe();
     const slicesOf = (namespace: string, name: string) => data.slicesOf(namespace, name);
     const rules = await this.#waker.lead(servicePortRules({ services, slicesOf, node, nodeAddresses }));
     this.#demand.follow(rules);
     const ranges = serviceRangesOf(services);
-    // A node whose port leads to another node passes packets on.
+    // IP forwarding is needed if external traffic may be forwarded to an endpoint on another node.
     const isOpen = services.some((each) => isExternal(each.spec) || externalAddresses(each).length > 0);
     for (const table of this.#tables) {
       const { family } = table;
       const own = rules.filter(({ address }) => familyWords(address).family === family);
       const [serviceRange] = ofFamily(ranges, family);
-      // Where no service has such addresses, nothing is made for them.
+      // Do not create an IPv6 table unless a Service uses IPv6.
       if (family === 6 && own.length === 0 && !serviceRange && table.known === undefined) continue;
       try {
         if (own.length > 0 && isOpen) await allowForwarding(family);
         await this.#follow(table, own, serviceRange);
       } catch (error) {
-        // A kernel that cannot do it for the second family does it for the first all the same.
+        // A failure in the secondary IP family must not break the primary one.
         if (table === this.#tables[0]) throw error;
-        this.#options.logger.warn({ err: error, family }, 'services have addresses that lead nowhere here');
+        this.#options.logger.warn(
+          { err: error, family },
+          'failed to install the Service rules for this IP family; its Service IPs do not work on this node',
+        );
       }
     }
     for (const doors of this.#healthDoors) await doors.follow(services, slicesOf);
@@ -153,7 +164,10 @@ export class ServiceProxy {
       await this.#endWrongWays(table, protocol, keptTargets(rules, protocol));
   }
 
-  /** Clients stay with their endpoints; but where the table is not as this agent makes it, it is made anew. */
+  /**
+   * Replaces the rules while preserving session affinity. If that fails because the table is not in the
+   * expected state, recreates the table.
+   */
   async #replaceRules(
     table: FamilyTable,
     rules: readonly ServicePortRule[],
@@ -166,7 +180,10 @@ export class ServiceProxy {
     table.known = knownIds(text);
   }
 
-  /** Who asks an endpoint that is no more is led to another from now on; not where `conntrack` is missing. */
+  /**
+   * Deletes the conntrack entries of removed endpoints, so that their clients are sent to another endpoint.
+   * Does nothing if `conntrack` is not installed.
+   */
   async #endWrongWays(
     table: FamilyTable,
     protocol: keyof typeof keptWays,
@@ -182,14 +199,16 @@ export class ServiceProxy {
       await tryCommand('conntrack', ['-D', ...ways, ...way.split(' ')]);
   }
 
-  /** As above, a node does without the second family. */
+  /**
+   * Checks that nftables accepts the table, without installing it. Only the primary IP family is required.
+   */
   async #probe(): Promise<void> {
     const [nodeAddress = ''] = this.#options.nodeAddresses;
     await runCommand('nft', ['--check', '-f', '-'], { input: serviceTable([], { nodeAddress }) });
   }
 }
 
-/** The API servers say it of their own service. */
+/** Returns the Service CIDRs, which the API servers publish as annotations on the `kubernetes` Service. */
 function serviceRangesOf(services: readonly Service[]): string[] {
   const own = services.find(
     ({ metadata }) => metadata.namespace === defaultNamespace && metadata.name === 'kubernetes',

@@ -1,27 +1,30 @@
 /**
- * A route for the addresses of services. Nobody has these addresses, and the kernel asks for a route before it looks at its
- * rules: without one, whoever is on the node's own network gets "network is unreachable" where there is no default route.
+ * Installs a route for the Service CIDR. The kernel looks up a route before it applies NAT rules, so on a
+ * machine without a default route, host network clients would otherwise get "network is unreachable".
  */
 import { readFile } from 'node:fs/promises';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { familyWords, wordsOf } from './ip-family.ts';
 
-/** Says who made the route (its field `protocol`). */
+/** The `protocol` number that marks the route as created by Gantry. */
 const ownMark = ['proto', '78'];
 
 interface Route {
   device: string;
-  /** `10.96.0.0`, and the number of its leading bits that count. */
+  /** The network address, such as `10.96.0.0`. `bits` is the prefix length. */
   destination: string;
   bits: number;
 }
 
-/** Repeatable. Addresses that the network of this machine really has stay where they are. */
+/**
+ * Installs the route for the Service CIDR, unless the machine already has a route within that range.
+ * Idempotent.
+ */
 export async function ensureServiceRoute(range: string, nodeAddress: string): Promise<void> {
   if (await isOnNetwork(range)) return;
   const { option, family } = familyWords(range);
-  // Over the loopback, the kernel takes a route of IPv6 for one that leads nowhere.
+  // Use a real interface for IPv6, because the kernel treats an IPv6 route through loopback as unreachable.
   const over = family === 4 ? ['dev', 'lo', 'scope', 'link'] : ['dev', await deviceWith(nodeAddress)];
   await runCommand('ip', [option, 'route', 'replace', range, ...over, 'src', nodeAddress, ...ownMark]);
 }
@@ -34,8 +37,9 @@ async function deviceWith(address: string): Promise<string> {
 }
 
 /**
- * For a machine of the cluster that runs no agent, where nothing leads these addresses: who asks for one is refused at once, and
- * does not come to whoever has it beyond the default route. Repeatable; an agent that starts here takes over.
+ * Installs an unreachable route for the Service CIDR on a cluster machine that runs no node agent.
+ * Connections to Service IPs then fail immediately instead of leaking out through the default route.
+ * Idempotent; an agent that starts later replaces the route.
  */
 export async function refuseServiceAddresses(range: string): Promise<void> {
   if (await isOnNetwork(range)) return;
@@ -56,12 +60,12 @@ async function isOnNetwork(range: string): Promise<boolean> {
   return routes.some((route) => isWithin(route, range));
 }
 
-/** A route that leads nowhere has no device. */
+/** Returns whether the route lies within the range. Unreachable routes, whose device is `*`, are ignored. */
 function isWithin({ device, destination, bits }: Route, range: string): boolean {
   return device !== '*' && bits >= Number(range.split('/')[1]) && isInRange(parseRange(range), destination);
 }
 
-/** What /proc/net/route says: addresses and masks as the processor keeps them, lowest byte first, in hexadecimal. */
+/** Parses /proc/net/route, which lists addresses and masks in little-endian hexadecimal. */
 export function parseRoutes(text: string): Route[] {
   return text
     .split('\n')
@@ -75,10 +79,10 @@ export function parseRoutes(text: string): Route[] {
     });
 }
 
-/** Of a route that leads nowhere. */
+/** RTF_REJECT, the flag of an unreachable route. */
 const rejecting = 0x0200;
 
-/** What /proc/net/ipv6_route says: addresses in 32 hexadecimal digits. */
+/** Parses /proc/net/ipv6_route, which lists addresses as 32 hexadecimal digits. */
 export function parseIpv6Routes(text: string): Route[] {
   return text
     .split('\n')

@@ -1,15 +1,15 @@
 /**
- * The rules of services as one nft table for each IP family. Pure: rules in, text for `nft -f -` out, which the kernel takes in one transaction,
- * so that nobody ever meets half of it.
- *
- *   services     where connections to an address and port lead
- *   sources      who may not connect to some of them
- *   outside      where they lead whoever is outside the cluster, if elsewhere
- *   balanced     at the address of a load balancer this machine offers nothing of its own
- *   endpoint_ID  one endpoint of a service whose clients stay with theirs; set clients_ID has them, for as long as is said
- *   use          counts packets of services whose jobs may have no tasks (service-use.ts)
- *   waker        ports of the agent where connections wait for a task: only those that were led there get in
- *   unreachable  what nobody listens on: refused at once, as a machine without a listener does
+ * Renders the Service rules as one nftables table per IP family. Pure functions that produce input for `nft
+ * -f -`, which applies it atomically. The chains are:
+ * - `services` translates a Service address and port to an endpoint.
+ * - `sources` drops clients outside a load balancer's allowed source ranges.
+ * - `outside` handles external clients of Services with `externalTrafficPolicy: Local`.
+ * - `balanced` rejects connections to the machine's own ports through a load balancer IP.
+ * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds its
+ *   clients until they time out.
+ * - `use` counts packets to Services whose jobs can scale to zero (service-use.ts).
+ * - `waker` rejects direct connections to the agent ports that hold connections during scale-up.
+ * - `unreachable` immediately rejects connections to Services without endpoints.
  */
 import { createHash } from 'node:crypto';
 import { hostAndPort } from '../../lib/ip-address.ts';
@@ -20,19 +20,19 @@ import type { ServicePortRule } from './virtual-ips.ts';
 export const tableName = 'gantry';
 
 export interface TableFacts {
-  /** The node's own, of the family that all the rules are of. */
+  /** The node's address, in the same IP family as the rules. */
   nodeAddress: string;
-  /** Addresses of its tasks that have one of their own; absent: none has. */
+  /** The node's task CIDR. Unset if the node has no task network. */
   taskRange?: string | undefined;
-  /** All addresses that services can have; absent: not known. */
+  /** The cluster's Service CIDR, if known. */
   serviceRange?: string | undefined;
-  /** Of the agent (waker.ts). */
+  /** The ports on which the agent holds connections to Services that are scaled to zero (waker.ts). */
   wakerPorts?: readonly number[];
 }
 
 /**
- * Equal rules give equal text. `known` are the IDs in the table that is there: rules are replaced, and clients are not
- * forgotten. Without it the whole table is.
+ * Renders the table deterministically. `known` lists the session affinity set IDs in the installed table. If
+ * it is given, only the rules are replaced and affinity is preserved; otherwise the table is recreated.
  */
 export function serviceTable(
   rules: readonly ServicePortRule[],
@@ -72,7 +72,7 @@ export function serviceTable(
         : [`tcp dport { ${wakerPorts.join(', ')} } ct status & dnat == 0 reject with tcp reset`],
     ),
     ...chain('prerouting', 'type nat hook prerouting priority dstnat; policy accept;', [
-      // From beyond the cluster: the answer has to come back through this node.
+      // Mark traffic from outside the cluster for masquerading, so that replies return through this node.
       ...(serviceRange ? [`iifname != "${taskBridge}" ${nft} daddr ${serviceRange} ${markFromNode}`] : []),
       'jump sources',
       `iifname != "${taskBridge}" jump outside`,
@@ -81,19 +81,21 @@ export function serviceTable(
     ...chain('output', 'type nat hook output priority -100; policy accept;', ['jump services']),
     ...chain('filter_output', 'type filter hook output priority filter; policy accept;', [
       'jump unreachable',
-      // While the agent starts again nobody is told that there is no DNS: who asked asks again, and is answered.
+      // Drop ICMP "port unreachable" for DNS, so that while the agent restarts, clients retry instead of
+      // failing.
       `${nft} saddr ${nodeAddress} ${icmp.name} type destination-unreachable @th,${icmp.toPort},16 53 drop`,
     ]),
     ...chain('filter_forward', 'type filter hook forward priority filter; policy accept;', [
       'jump unreachable',
     ]),
     ...chain('postrouting', 'type nat hook postrouting priority srcnat; policy accept;', [
-      // From task to task on one bridge, or to itself: without another source the answer would take the short way. Told by
-      // addresses, as a packet has no interface it came in by where bridges hand theirs to netfilter (br_netfilter).
+      // Masquerade Service traffic between tasks on the bridge, including hairpin traffic, or replies would
+      // bypass NAT. Match by address, because with br_netfilter the packet has no input interface.
       ...(taskRange
         ? [`oifname "${taskBridge}" ct status dnat ct original ${nft} saddr ${taskRange} masquerade`]
         : []),
-      // Who comes to a task of this node, or is one, is answered through it anyway: the task sees who it is.
+      // Do not masquerade traffic to or from local tasks. Replies pass through this node anyway, and the task
+      // sees the real client address.
       `meta mark & ${fromNodeMark} == ${fromNodeMark}${taskRange ? ` oifname != "${taskBridge}" ${nft} saddr != ${taskRange}` : ''} masquerade`,
       ...ownSource(rules),
     ]),
@@ -102,7 +104,10 @@ export function serviceTable(
   ].join('\n');
 }
 
-/** The IDs in what `nft list table` prints; undefined when there is no table. */
+/**
+ * Returns the session affinity set IDs in the output of `nft list table`, or undefined if the table does not
+ * exist.
+ */
 export function knownIds(listed: string): string[] | undefined {
   if (!/^table ip6? /m.test(listed)) return undefined;
   return [...listed.matchAll(/^\s*set clients_(\w+)/gm)].map(([, id = '']) => id);
@@ -113,14 +118,17 @@ export const useArguments = ({ nft }: FamilyWords): string[] => [
   ...['--numeric', 'list', 'chain', nft, tableName, 'use'],
 ];
 
-/** As kube-proxy marks them. */
+/** The packet mark that requests masquerading. kube-proxy uses the same value. */
 const fromNodeMark = '0x4000';
 const markFromNode = `meta mark set meta mark or ${fromNodeMark}`;
 
-/** The bridge of tasks with a network of their own. */
+/** The name of the bridge that connects tasks with their own network namespace. */
 export const taskBridge = 'gantry-tasks';
 
-/** Takes out all rules, and what no rule needs any more. */
+/**
+ * Returns the commands that flush all rules and delete the session affinity chains and sets that are no
+ * longer used.
+ */
 function emptied(table: string, stale: readonly string[]): string[] {
   return [
     `flush table ${table}`,
@@ -132,12 +140,12 @@ function chain(name: string, hook: string, rules: readonly string[]): string[] {
   return block(`chain ${name}`, [...(hook === '' ? [] : [hook]), ...rules]);
 }
 
-/** nft of Debian 12 wants a line of its own for the closing brace. */
+/** Renders a block. The nft version in Debian 12 requires the closing brace on its own line. */
 function block(head: string, lines: readonly string[]): string[] {
   return [`${head} {`, ...lines, '}'];
 }
 
-/** By ID: the clients that an endpoint has for itself, and how they are led there. */
+/** Returns the session affinity set and chain of each endpoint, keyed by ID. */
 function stayingClients(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const { address, clients, protocol, targets } of rules) {
@@ -180,7 +188,7 @@ function translation({ targets, clients, fromNode, ...rule }: ServicePortRule): 
   return [`${marked} dnat ${nft} addr . port to ${any} map { ${map} }`];
 }
 
-/** `10.0.0.1 . 8080` as `10.0.0.1:8080`. */
+/** Converts `10.0.0.1 . 8080` to `10.0.0.1:8080`. */
 function placeOf(target: string): string {
   const [address = '', port = ''] = target.split(' . ');
   return hostAndPort(address, port);
@@ -192,7 +200,10 @@ function closedDoor({ sources, ...rule }: ServicePortRule): string[] {
   return [`${matchOf(rule)}${sources.length > 0 ? ` ${nft} saddr != { ${sources.join(', ')} }` : ''} drop`];
 }
 
-/** Who balances is to notice that there is nobody here: no answer, as with Kubernetes. */
+/**
+ * Returns the rules for external clients. Without local endpoints, packets are dropped as in Kubernetes, so
+ * that the load balancer notices.
+ */
 function arrival({ outside, ...rule }: ServicePortRule): string[] {
   if (!outside) return [];
   if (outside.length === 0) return [`${matchOf(rule)} drop`];
@@ -210,7 +221,10 @@ function ownNothing(rules: readonly ServicePortRule[], nodeAddress: string): str
   return [`${match} meta l4proto tcp reject with tcp reset`, `${match} meta l4proto udp reject`];
 }
 
-/** Who connects to an address that this machine has itself, comes from there; answers would go to whoever has it then. */
+/**
+ * Masquerades local connections whose source is a load balancer IP that this node holds. Otherwise replies
+ * would go to whichever node holds the IP at that time.
+ */
 function ownSource(rules: readonly ServicePortRule[]): string[] {
   const addresses = allottedAddresses(rules);
   const { nft } = familyWords(addresses[0] ?? '');
@@ -221,7 +235,10 @@ function refusal(rule: ServicePortRule): string {
   return `${matchOf(rule)} reject${rule.protocol === 'TCP' ? ' with tcp reset' : ''}`;
 }
 
-/** Behind an address that still stands there nobody is; it must not go out to somebody else's. */
+/**
+ * Rejects traffic to the Service CIDR that no rule has translated, so that it does not leak out of the
+ * cluster.
+ */
 function refusals(range: string): string[] {
   const { nft } = familyWords(range);
   return [`${nft} daddr ${range} meta l4proto tcp reject with tcp reset`, `${nft} daddr ${range} reject`];

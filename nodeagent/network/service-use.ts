@@ -1,11 +1,11 @@
 /**
- * The part of the table of services that sees which of them are in use: only of those whose jobs may have no tasks, as
- * every packet is looked at. Pure.
+ * The nftables rules that detect traffic to Services. They cover only Services whose jobs can scale to zero,
+ * because they inspect every packet. Pure functions.
  */
 import { familyWords } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
-/** Rules that count packets, each by where its connection was meant to go at first. */
+/** Returns the rules that count packets by their connection's original destination, before NAT. */
 export function useOfServices(rules: readonly ServicePortRule[]): string[] {
   return [
     'type filter hook prerouting priority mangle; policy accept;',
@@ -20,10 +20,10 @@ export function useOfServices(rules: readonly ServicePortRule[]): string[] {
 
 const countingRule = /ct original ip6? daddr (\S+) ct original proto-dst (\d+) counter packets (\d+)/g;
 
-/** By `10.96.0.7 80`: packets since the table was last replaced. */
+/** Parses the packet counts since the table was last replaced, keyed by address and port (`10.96.0.7 80`). */
 export function countedPackets(listed: string): Map<string, number> {
   const counted = new Map<string, number>();
-  // TCP and UDP of one port have a rule each.
+  // Sum the counts, because TCP and UDP on the same port have separate rules.
   for (const [, address, port, packets] of listed.matchAll(countingRule)) {
     const key = `${address} ${port}`;
     counted.set(key, (counted.get(key) ?? 0) + Number(packets));

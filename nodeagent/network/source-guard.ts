@@ -1,14 +1,15 @@
 /**
- * Sees to it that tasks send under their own addresses alone, whatever rights they have in their network: rules, names and answers go by
- * who a packet says it is from. The bridge of the node drops all else that comes from a task's link, before it learns from it.
+ * Prevents tasks from spoofing source addresses, whatever capabilities they have in their network namespace.
+ * Network policies, DNS and replies all rely on the source address. The bridge drops spoofed frames before it
+ * learns MAC addresses from them.
  *
- *   tasks       the links of tasks
- *   own         who may say what of itself there: the link, its hardware address, and an address of the task
- *   from_task   IPv4, and the questions and answers about it (ARP), by that set; nothing else is sent by a task
- *   own6        the same for IPv6, where tasks have such addresses
- *   answers     of which of these a task may say that it has them: such answers (NDP) are packets of IPv6 themselves
+ *   tasks       map of the tasks' host interfaces
+ *   own         set of allowed interface, MAC address and IPv4 address combinations
+ *   own6        the same set for IPv6
+ *   answers     set of IPv6 addresses that each task may advertise through NDP
+ *   from_task   chain that accepts IP and ARP packets matching these sets, and drops the rest
  *
- * What a packet costs does not depend on how many tasks there are. The table stays when the agent ends.
+ * The cost per packet does not depend on the number of tasks. The table stays in place when the agent exits.
  */
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../lib/errors.ts';
@@ -23,7 +24,7 @@ import { type TaskLink, taskLinks } from './task-networks.ts';
 const name = 'gantry-sources';
 const inTable = `bridge ${name}`;
 
-/** Text for `nft -f -`. Equal for links in another order. */
+/** Renders the table for `nft -f -`. The result does not depend on the order of `links`. */
 export function sourceTable(links: readonly TaskLink[]): string {
   const hasIpv6 = links.some(({ addresses }) => addresses.some(isIpv6));
   return [
@@ -50,7 +51,7 @@ export function sourceTable(links: readonly TaskLink[]): string {
         : []),
       'drop',
     ].map((rule) => `add rule ${inTable} from_task ${rule}`),
-    // Before the one that leads packets of tasks over the rules of policies.
+    // Priority -310 runs before the network policy bridge chain.
     `add chain ${inTable} prerouting { type filter hook prerouting priority -310; policy accept; }`,
     `add rule ${inTable} prerouting iifname vmap @tasks`,
     ...links.flatMap(linkElements).sort(),
@@ -75,25 +76,28 @@ function linkElements({ link, mac, addresses }: TaskLink): string[] {
 
 const isIpv6 = (address: string): boolean => familyOf(address) === 6;
 
-/** Behind the first 64 bits of such an answer: whose place it tells. nft of Debian 12 has no name for it. */
+/**
+ * The target address field of a neighbor advertisement, at bit 64. The nft version in Debian 12 has no name
+ * for it.
+ */
 const answeredFor = '@th,64,128';
 
 export interface SourceGuardOptions extends Pick<LoopOptions, 'clock'> {
-  /** Where the networks of tasks are on record (TaskNetworks). */
+  /** The directory that holds the records of the tasks' networks (see TaskNetworks). */
   runDirectory: string;
   logger: Logger;
 }
 
-/** So often the kernel is asked whether it still has the table, and links that are gone are taken out. */
+/** How often to check that the table still exists, and to remove the entries of deleted interfaces. */
 const intervalMs = 60_000;
 
 export class SourceGuard {
   readonly #options: SourceGuardOptions;
   readonly #loop: Loop;
   readonly #links = new Map<string, TaskLink>();
-  /** What is said to the kernel is said in turn: no table is put in its place that misses a link. */
+  /** Serializes nft updates, so that replacing the table cannot lose an interface that is being added. */
   readonly #turns = new InFlightLimit(1);
-  /** Of the table as it was last put as a whole. */
+  /** The text of the table at its last full replacement. */
   #text = '';
   #problem: string | undefined;
 
@@ -109,19 +113,25 @@ export class SourceGuard {
     });
   }
 
-  /** Why tasks can send as others here; undefined: they cannot. */
+  /** The reason why spoofing protection is not active, or undefined if it is. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Resolves when the tasks of an agent before this one are held to their addresses, if that is possible here. */
+  /**
+   * Installs the table for existing tasks and starts the resync loop. A failure is reported through
+   * `problem`.
+   */
   async start(): Promise<void> {
     for (const each of await taskLinks(this.#options.runDirectory)) this.#links.set(each.link, each);
     try {
       await this.#turns.run(() => this.#putWhole());
     } catch (error) {
       this.#problem = messageOf(error);
-      this.#options.logger.warn({ err: error }, 'tasks can send under the addresses of others');
+      this.#options.logger.warn(
+        { err: error },
+        'failed to install the anti-spoofing rules; tasks can spoof source addresses on this node',
+      );
     }
     this.#loop.start();
   }
@@ -130,7 +140,10 @@ export class SourceGuard {
     return this.#loop.stop();
   }
 
-  /** Before anything runs behind the link. Throws when the kernel refuses what it has taken before. */
+  /**
+   * Restricts an interface to its task's addresses. Call it before any container starts. Throws if protection
+   * is active but the update fails.
+   */
   async hold(link: TaskLink): Promise<void> {
     this.#links.set(link.link, link);
     if (this.#problem !== undefined) return;
@@ -144,7 +157,7 @@ export class SourceGuard {
   #look(): Promise<void> {
     return this.#turns.run(async () => {
       const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
-      // In one go with the next lines: a link that is not there yet is not held yet.
+      // Read synchronously, so that an interface added in the meantime is not mistaken for a deleted one.
       const present = readFileSync('/proc/self/net/dev', 'utf8');
       for (const link of this.#links.keys()) if (!present.includes(`${link}:`)) this.#links.delete(link);
       if (exitCode === 0 && this.#text === sourceTable([...this.#links.values()])) return;
@@ -162,7 +175,7 @@ export class SourceGuard {
   }
 }
 
-/** Repeatable. */
+/** Removes the anti-spoofing table. Idempotent. */
 export async function removeSourceTable(): Promise<void> {
   await tryCommand('nft', ['delete', 'table', 'bridge', name]);
 }

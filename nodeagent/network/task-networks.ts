@@ -1,12 +1,13 @@
 /**
- * Networks of their own for tasks that ask for one (`hostNetwork: false`): a network namespace per task, on a
- * bridge of the node, made by the CNI plugins bridge, host-local, and where they are needed portmap (hostPort) and bandwidth (limits).
+ * Creates a network namespace for each task with `hostNetwork: false`, attached to a bridge on the node. It
+ * uses the CNI plugins bridge and host-local, plus portmap for host ports and bandwidth for rate limits.
  *
- *   <run>/netns/<uid>         the namespace, as a mounted file
- *   <run>/netns/<uid>.users   the user namespace it belongs to, where the task has users of its own
- *   <run>/netns/<uid>.json    the plugins' result: written last, so that it says the network is whole
+ *   <run>/netns/<uid>         the bind-mounted network namespace
+ *   <run>/netns/<uid>.users   the user namespace that owns it, if the task has one
+ *   <run>/netns/<uid>.json    the CNI result; written last, to mark the network as complete
  *
- * Invariant: whatever step an agent died at, `ensure` makes it anew and `remove` leaves nothing.
+ * Invariant: after an agent crash at any step, `ensure` recreates the network and `remove` cleans up
+ * everything.
  */
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,23 +29,29 @@ import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
 
 export interface TaskNetworksOptions {
-  /** Wiped by a reboot, as namespaces are. */
+  /** A directory that a reboot clears, just as it destroys the namespaces. */
   runDirectory: string;
-  /** Addresses of tasks are taken from these: `10.88.1.0/24`, or one of each IP family; none: they can have none yet. */
+  /**
+   * Returns the CIDRs for task addresses, such as `10.88.1.0/24`, one per IP family. Empty until they are
+   * allocated.
+   */
   subnets: () => readonly string[];
-  /** Whether the node sees to it that tasks go out as the node; default: each task has rules for that. */
+  /**
+   * Returns whether a node-wide rule masquerades outgoing task traffic. By default, each task gets its own
+   * rules.
+   */
   masquerades?: () => boolean;
-  /** How long packets may be on the node's own link; default: as Ethernet has it. */
+  /** The MTU of the node's interface. Defaults to the Ethernet MTU. */
   mtu?: number | undefined;
-  /** Called with the link of a task before anything runs in its network. */
+  /** Called with the task's veth pair before any container starts in its network namespace. */
   onLink?: (link: TaskLink) => Promise<void>;
 }
 
-/** How a task is connected to the bridge. */
+/** The veth pair that connects a task to the bridge. */
 export interface TaskLink {
-  /** The node's end. */
+  /** The name of the interface at the host end. */
   link: string;
-  /** Hardware address of the task's end. */
+  /** The MAC address of the task's end. */
   mac: string;
   addresses: string[];
 }
@@ -55,16 +62,19 @@ interface Attachment extends Addresses {
   hasUsers: boolean;
   result: CniResult;
   mappings: PortMapping[];
-  /** What its traffic is limited to; absent: nothing. `changing`: an agent was killed while it set that. */
+  /**
+   * The bandwidth limits in effect, if any. `changing` means that an update is in progress or was
+   * interrupted.
+   */
   rates?: NetworkRates | 'changing';
-  /** No plugin has done anything for it. */
+  /** Whether the namespace has only a loopback interface, so that no CNI plugin was run for it. */
   offline?: boolean;
 }
 
 interface PortMapping {
   hostPort: number;
   containerPort: number;
-  /** In lower case. */
+  /** The protocol in lower case, as the portmap plugin expects. */
   protocol: string;
   hostIP?: string;
 }
@@ -74,33 +84,42 @@ export interface TaskNetwork extends Addresses {
 }
 
 export interface NetworkWish {
-  /** Those with a hostPort are also reached on the node's address. */
+  /** The task's ports. Ports with a hostPort are also exposed on the node's address. */
   ports: readonly ContainerPort[];
-  /** The task's own users, whose network it is to be; absent: the node's. */
+  /**
+   * The ID range of the user namespace that will own the network namespace. If unset, the host's user
+   * namespace owns it.
+   */
   userRange?: UserRange | undefined;
   rates?: NetworkRates;
-  /** Only the loopback. */
+  /** Whether the task gets only a loopback interface. */
   offline?: boolean;
 }
 
-/** Where the namespaces are, each in a file with the uid of its task. */
+/** Returns the directory of network namespace files, which are named by task uid. */
 export function networkDirectory(runDirectory: string): string {
   return join(runDirectory, 'netns');
 }
 
-/** Of a task that has only its loopback. */
+/** The attachment of a task that has only a loopback interface. */
 const nowhere = { address: '127.0.0.1', result: {}, mappings: [], offline: true };
 
 export class TaskNetworks {
   readonly #directory: string;
   readonly #runDirectory: string;
   readonly #options: Omit<TaskNetworksOptions, 'runDirectory'>;
-  /** The containers of a task start side by side; one makes the network, the others find it. */
+  /**
+   * Network setups in progress, by task uid. A task's containers start concurrently and must share one setup.
+   */
   readonly #inHand = new Map<string, Promise<TaskNetwork>>();
-  /** An agent that starts again has all its tasks to look after, not just their networks. */
+  /**
+   * Limits concurrent checks and removals, so that they do not starve the agent's other work after a restart.
+   */
   readonly #checks = new InFlightLimit(parallelChecks);
   readonly #acceptsForwarded = new Set<FamilyWords>();
-  /** Rules that all tasks share are made when they are missed: two at once would both. */
+  /**
+   * Serializes the creation of iptables rules that all tasks share. Concurrent calls would create duplicates.
+   */
   readonly #sharedRules = new InFlightLimit(1);
 
   constructor({ runDirectory, ...options }: TaskNetworksOptions) {
@@ -109,7 +128,10 @@ export class TaskNetworks {
     this.#options = options;
   }
 
-  /** The plugin wants a range also where it takes no address from it. */
+  /**
+   * Returns the bridge plugin's configuration. The plugin requires a CIDR even for calls that allocate no
+   * address.
+   */
   #bridge(given = this.#options.subnets()): PluginConfig {
     const { mtu } = this.#options;
     const subnets = given.length > 0 ? given : ['0.0.0.0/8'];
@@ -117,7 +139,7 @@ export class TaskNetworks {
       type: 'bridge',
       bridge: taskBridge,
       isGateway: true,
-      // A node that was deleted and has joined again may have another part.
+      // Replace the bridge's address, because a node that was deleted and rejoined may have a different CIDR.
       forceAddress: true,
       ...(mtu === undefined ? {} : { mtu }),
       hairpinMode: true,
@@ -130,7 +152,7 @@ export class TaskNetworks {
     };
   }
 
-  /** The network of the task, made if it is not there. */
+  /** Returns the task's network, creating it if needed. */
   async ensure(uid: string, wish: NetworkWish): Promise<TaskNetwork> {
     const before = this.#inHand.get(uid);
     if (before) return before;
@@ -170,13 +192,13 @@ export class TaskNetworks {
     return offline ? [] : this.#options.subnets().map((subnet) => familyWords(subnet).family);
   }
 
-  /** To the bridge of the node, with ports of the node that lead to it. */
+  /** Attaches the task's namespace to the node's bridge and maps its host ports. */
   async #attach(uid: string, ports: readonly ContainerPort[]): Promise<Omit<Attachment, 'hasUsers'>> {
     const path = join(this.#directory, uid);
     const { subnets: subnetsOf, masquerades = () => false } = this.#options;
     const subnets = subnetsOf();
     if (subnets.length === 0)
-      throw new ApiError('ServiceUnavailable', 'the node has no addresses for its tasks yet');
+      throw new ApiError('ServiceUnavailable', 'the node has not been allocated a task CIDR yet');
     const config = { ...this.#bridge(subnets), ipMasq: !masquerades() };
     const result = (await runPlugin(callOf('ADD', uid, path), config)) ?? {};
     for (const link of linksOf(result)) await this.#options.onLink?.(link);
@@ -191,7 +213,7 @@ export class TaskNetworks {
     return { ...addressesOf({ address, secondAddress }), result, mappings };
   }
 
-  /** Limits the traffic of a network that is in use to these rates, and to no others. */
+  /** Replaces the bandwidth limits of an existing task network. */
   async limit(uid: string, rates: NetworkRates): Promise<void> {
     const known = await this.#attachment(uid);
     if (!known || known.offline || isDeepStrictEqual(known.rates ?? {}, rates)) return;
@@ -204,19 +226,22 @@ export class TaskNetworks {
     await this.#write(uid, { ...attachment, ...(hasRates(rates) ? { rates } : {}) });
   }
 
-  /** Where the namespace of the task is, if it has one. */
+  /** Returns the path of the task's network namespace file, which may not exist. */
   pathOf(uid: string): string {
     return join(this.#directory, uid);
   }
 
-  /** What is wrong with a network that was whole once, as its plugin says; undefined: nothing. */
+  /**
+   * Checks an existing task network with CNI CHECK. Returns the problem, or undefined if the network is
+   * healthy.
+   */
   async check(uid: string): Promise<string | undefined> {
     const path = join(this.#directory, uid);
-    if (!(await isMounted(path))) return 'its namespace is gone';
+    if (!(await isMounted(path))) return 'the network namespace no longer exists';
     const known = await this.#attachment(uid);
     if (!known || known.offline) return undefined;
     try {
-      // portmap is not asked: it misses rules for IPv6, which it never made.
+      // Do not check portmap, which wrongly reports IPv6 rules that it never created as missing.
       await this.#checks.run(() => runPlugin(callOf('CHECK', uid, path), this.#bridge(), known.result));
       return undefined;
     } catch (error) {
@@ -224,12 +249,12 @@ export class TaskNetworks {
     }
   }
 
-  /** It is not whole any more: the next container to start gets a new one. */
+  /** Marks the task's network as broken, so that the next container start recreates it. */
   async giveUp(uid: string): Promise<void> {
     await rm(join(this.#directory, `${uid}.json`), { force: true });
   }
 
-  /** Gives back the address, takes out the rules and the namespace. Repeatable. */
+  /** Releases the task's IP address and removes its rules and namespace. Idempotent. */
   async remove(uid: string): Promise<void> {
     const path = join(this.#directory, uid);
     const names = await readdir(this.#directory).catch(() => []);
@@ -245,7 +270,7 @@ export class TaskNetworks {
   async #detach(uid: string, known: Attachment | undefined): Promise<void> {
     const path = join(this.#directory, uid);
     const call = callOf('DEL', uid, (await isMounted(path)) ? path : '');
-    // Without its result nobody knows whether it got as far as the rules.
+    // Without a saved CNI result, setup may have stopped at any step, so assume that port mappings exist.
     const mappings = known ? known.mappings : [anyMapping];
     if (mappings.length > 0) await runPlugin(call, portmap(mappings), known?.result);
     if (!known || known.rates) await runPlugin(call, rateLimit({}), known?.result);
@@ -253,7 +278,10 @@ export class TaskNetworks {
     await removeMasquerading(uid);
   }
 
-  /** Networks of tasks nobody knows, left by a deletion cut short. One that cannot be removed holds up no other. */
+  /**
+   * Removes orphaned task networks, which an interrupted deletion leaves. A failure to remove one does not
+   * affect the others.
+   */
   async removeStrays(known: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
     const names = await readdir(this.#directory).catch(() => []);
     const uids = [...new Set(names.map((name) => name.replace(/\..*$/, '')))];
@@ -280,7 +308,7 @@ async function readAttachment(file: string): Promise<Attachment | undefined> {
   }
 }
 
-/** Of all tasks whose networks are whole. */
+/** Returns the veth pairs of all tasks whose network setup is complete. */
 export async function taskLinks(runDirectory: string): Promise<TaskLink[]> {
   const directory = networkDirectory(runDirectory);
   const files = (await readdir(directory).catch(() => [])).filter((name) => name.endsWith('.json'));
@@ -301,9 +329,10 @@ const addressesOf = ({ address, secondAddress }: Addresses): Addresses => ({
 });
 
 /**
- * All its ports are the task's, whoever it runs as, and everybody may ping. Of IPv6 it has the address that it is given, and none that the
- * kernel would make up, by which tasks of a node reach each other past all policies. It does not ask whether somebody else has it,
- * which takes a second, and hears no routers: any task could say that it is one.
+ * Returns the sysctls for a task's network namespace. Any user may bind low ports and ping. IPv6
+ * autoconfiguration is off, because link-local addresses would let tasks bypass network policies. Duplicate
+ * address detection is off because it takes a second. Router advertisements are ignored, because any task
+ * could forge them.
  */
 function ownSettings(families: readonly Family[]): string[] {
   const ipv6 = families.includes(6)
@@ -316,7 +345,10 @@ function ownSettings(families: readonly Family[]): string[] {
   ];
 }
 
-/** For `gantry down`: the bridge, its rules and all addresses go with the node's namespace; only mounts are left. */
+/**
+ * Unmounts the tasks' namespace files, for `gantry down`. The bridge, rules and addresses are deleted with
+ * the node's network namespace.
+ */
 export async function unmountTaskNetworks(runDirectory: string): Promise<void> {
   const directory = networkDirectory(runDirectory);
   for (const name of await readdir(directory).catch(() => [])) await unmount(join(directory, name));
@@ -332,14 +364,20 @@ function mappingOf({ hostPort = 0, containerPort, protocol, hostIP }: ContainerP
   return [{ hostPort, containerPort, protocol: protocol.toLowerCase(), ...on }];
 }
 
-/** The plugin takes out all rules of a task, whichever port it is told; told of none, it does nothing. */
+/**
+ * A dummy mapping for DEL. The portmap plugin removes all of a task's rules when given any mapping, and does
+ * nothing when given none.
+ */
 const anyMapping: PortMapping = { hostPort: 1, containerPort: 1, protocol: 'tcp' };
 
 function portmap(portMappings: readonly PortMapping[]): PluginConfig {
   return { type: 'portmap', backend: 'iptables', snat: true, runtimeConfig: { portMappings } };
 }
 
-/** A task's own rules, where it has some. The bridge plugin leaves them when the interface is gone before it, and fails when they are. */
+/**
+ * Removes the task's own masquerade rules, if any. The bridge plugin leaves them if the interface was deleted
+ * first, and fails if they are removed before it runs.
+ */
 async function removeMasquerading(uid: string): Promise<void> {
   const { stdout } = await tryCommand('iptables', ['-t', 'nat', '-S', 'POSTROUTING']);
   const rules = stdout.split('\n').filter((line) => line.includes(uid));
@@ -359,17 +397,20 @@ const forwardRules = ['--in-interface', '--out-interface'].map((interfaceOf) => 
   ...['--jump', 'ACCEPT'],
 ]);
 
-/** What a node passes on to its tasks and from them, Docker has the kernel drop unless somebody says otherwise. */
+/**
+ * Adds iptables rules that accept forwarded traffic to and from tasks, because Docker sets the FORWARD policy
+ * to DROP.
+ */
 async function acceptForwarded({ iptables, family }: FamilyWords): Promise<void> {
   for (const rule of forwardRules) {
     const { exitCode } = await tryCommand(iptables, ['--wait', '--check', ...rule]);
-    // A kernel that has no such table for IPv6 drops nothing by it.
+    // Ignore IPv6 failures. A kernel without the ip6tables filter table drops nothing.
     const insert = family === 6 ? tryCommand : runCommand;
     if (exitCode !== 0) await insert(iptables, ['--wait', '--insert', ...rule]);
   }
 }
 
-/** What all tasks of a node share. Repeatable. */
+/** Removes the task bridge and its forwarding rules. Idempotent. */
 export async function removeTaskBridge(): Promise<void> {
   await tryCommand('ip', ['link', 'delete', taskBridge]);
   for (const { iptables } of Object.values(wordsOf))

@@ -1,6 +1,6 @@
 /**
- * Where connections to the addresses of services lead: to a ready endpoint. Pure: services and endpoints in, rules out, of
- * which service-table.ts makes the kernel's.
+ * Maps each Service address and port to its ready endpoints. Pure: takes Services and EndpointSlices and
+ * returns rules, which service-table.ts renders for nftables.
  */
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
@@ -21,36 +21,48 @@ import { familyWords } from './ip-family.ts';
 export interface VirtualIpInput {
   services: readonly Service[];
   slicesOf: (namespace: string, service: string) => readonly EndpointSlice[];
-  /** For services that only want endpoints of their client's own node. */
+  /** The name of this node, for Services with a `Local` traffic policy. */
   node: string;
-  /** The node's own, on which services have ports: one, or one of each IP family. */
+  /** The node's addresses, on which node ports are exposed. At most one per IP family. */
   nodeAddresses: readonly string[];
 }
 
 type Target = string;
 
 export interface ServicePortRule {
-  /** Those that the rule leads to are of the same family. */
+  /** The address that clients connect to. The targets are in the same IP family. */
   address: string;
   protocol: string;
   port: number;
-  /** `10.0.0.1 . 8080`, in their order. */
+  /** The endpoints, sorted, in the form `10.0.0.1 . 8080`. */
   targets: Target[];
-  /** Whose clients stay with the endpoint they had, and for how long after they were last heard of. */
+  /** ClientIP session affinity: the Service port that it applies to, and its idle timeout in seconds. */
   clients?: { of: string; seconds: number };
-  /** Connections come from the node: their answers find back through it, whichever node the endpoint is on. */
+  /**
+   * Whether to masquerade connections, so that replies return through this node even from an endpoint on
+   * another node.
+   */
   fromNode?: boolean;
-  /** Where connections from outside the cluster lead instead: endpoints of this node alone, which see the client's address. */
+  /**
+   * The endpoints for clients outside the cluster (`externalTrafficPolicy: Local`). They are on this node and
+   * see the real client address.
+   */
   outside?: Target[];
-  /** Who may connect; absent: everybody. Ranges such as `10.0.0.0/8`. */
+  /** The client CIDRs that may connect, such as `10.0.0.0/8`. If unset, all clients may. */
   sources?: string[];
-  /** The address is the cluster's own to give: nobody else listens there. */
+  /** Whether the cluster itself allocated this load balancer IP, so that nothing else listens on it. */
   isAllotted?: boolean;
-  /** Jobs behind it that may have no tasks, `default/web`: who connects then waits for one. */
+  /**
+   * The jobs behind the Service that can scale to zero, such as `default/web`. While they have no tasks,
+   * connections are held until one starts.
+   */
   wakes?: string[];
 }
 
-/** In an order of their own. A node leads addresses of the families that it has some of itself. */
+/**
+ * Returns the rules for all Services in a stable order. Only IP families in which the node has an address are
+ * included.
+ */
 export function servicePortRules(input: VirtualIpInput): ServicePortRule[] {
   const families = new Set(input.nodeAddresses.map((address) => familyWords(address).family));
   const rules = input.services.flatMap((service) =>
@@ -84,7 +96,10 @@ function wakesOf({ metadata }: Pick<Service, 'metadata'>): Pick<ServicePortRule,
   return wakes.length > 0 ? { wakes } : {};
 }
 
-/** A port without an endpoint is one nobody listens on: the kernel refuses by itself. */
+/**
+ * Returns the rules for node ports. A port without endpoints needs no rule, because the kernel refuses
+ * connections to a closed port.
+ */
 function nodePortRules(
   { metadata, spec }: Service,
   { slicesOf, node, nodeAddresses }: VirtualIpInput,
@@ -114,7 +129,7 @@ function sourceRangesOf({ metadata, spec }: Service): readonly string[] {
   return annotated ? annotated.split(',') : [];
 }
 
-/** Connections to addresses that somebody else leads here: of a load balancer, or others that the service has. */
+/** Returns the rules for a Service's load balancer IPs and external IPs. */
 function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): ServicePortRule[] {
   const { metadata, spec } = service;
   const { ports = [], externalTrafficPolicy, ipFamilies = ['IPv4'] } = spec;
@@ -123,7 +138,8 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
     const family = familyOf(address);
     return family !== undefined && ipFamilies.includes(familyNames[family]);
   };
-  // Somebody else's balancer may lead from one family to the other.
+  // An external load balancer may translate between IP families, so skip addresses outside the Service's
+  // families.
   const balanced = balancedAddresses(service).filter(isOfFamily);
   const others = externalAddresses(service).filter((each) => isOfFamily(each) && !balanced.includes(each));
   if (balanced.length + others.length === 0) return [];
@@ -158,7 +174,10 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
 
 const usualAffinitySeconds = 10_800;
 
-/** One memory for all ways to the same port of a service. */
+/**
+ * Returns the session affinity settings. The cluster IP, node port and load balancer IP of a Service port
+ * share one affinity state.
+ */
 function affinityOf(
   { metadata, spec }: Pick<Service, 'metadata' | 'spec'>,
   port: string,
@@ -169,7 +188,7 @@ function affinityOf(
 }
 
 interface Wanted {
-  /** That leads there. */
+  /** The Service address, which determines the IP family of the endpoints. */
   address: string;
   name: string;
   protocol: string;
@@ -177,7 +196,10 @@ interface Wanted {
   waking: Pick<ServicePortRule, 'wakes'>;
 }
 
-/** The ready ones; when there are none, those that still serve while they end, unless a new one can be had. */
+/**
+ * Returns the ready endpoints. If there are none, returns terminating endpoints that are still serving,
+ * unless the job can scale up from zero.
+ */
 function targetsOf(slices: readonly EndpointSlice[], wanted: Wanted): Target[] {
   const { family } = familyWords(wanted.address);
   const among = (isGood: (endpoint: Endpoint) => boolean): Target[] =>
@@ -189,7 +211,8 @@ function targetsOf(slices: readonly EndpointSlice[], wanted: Wanted): Target[] {
       return (
         endpoints
           .filter((endpoint) => wanted.isNear(endpoint) && isGood(endpoint))
-          // Slices that people write may have names, and addresses of the other family: rules with these are none.
+          // Skip host names and addresses of the other IP family, which manually written slices may contain.
+          // They would make the rule invalid.
           .flatMap(({ addresses: [address = ''] }) =>
             familyOf(address) === family ? [`${address} . ${port}`] : [],
           )

@@ -1,11 +1,11 @@
 /**
- * Takes the connections to services that have no tasks at the moment: holds each until there is a ready one, and then passes
- * on what both sides say. Later connections are led to the tasks by the kernel, and never come here.
+ * Accepts connections to Services that are scaled to zero, holds each until a task is ready, and then proxies
+ * it. Later connections go directly to the tasks through nftables.
  *
- *   client ─▶ address of the service ─▶ (nft) a port of this agent ⋯ demand ⋯ ready endpoint
+ *   client ─▶ Service IP ─▶ (nft) a port of this agent ⋯ report demand ⋯ ready endpoint
  *
- * Invariants: of what the client says nothing is read before there is somebody to hear it, so nothing is lost; who waits
- * too long, or is one too many, is refused.
+ * Invariants: nothing is read from the client until a task is connected, so no data is lost. A connection
+ * that waits too long or exceeds the connection limit is reset.
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
@@ -18,26 +18,32 @@ import { familyWords, ofFamily } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
 export interface WakerOptions {
-  /** The node's, on which it listens: one, or one of each IP family. */
+  /** The node addresses to listen on, at most one per IP family. */
   nodeAddresses: readonly string[];
-  /** Says that somebody wants to reach the jobs (`default/web`). Called again while somebody waits. */
+  /** Reports demand for the jobs (such as `default/web`). Called repeatedly while a connection waits. */
   demand: (jobs: readonly string[]) => Promise<void>;
-  /** Whether network policies let the client connect to the task (`10.0.0.1 . 8080`): here it is the agent that does. Default: yes. */
+  /**
+   * Returns whether network policies allow the client to connect to the target (`10.0.0.1 . 8080`). The agent
+   * must check this because it makes the connection itself. Defaults to allowing all.
+   */
   isAllowed?: (client: string, target: string) => boolean;
   clock: Clock;
   logger: Logger;
   random?: Random;
-  /** How long a connection is held at most; default two minutes. */
+  /** The maximum time to hold a connection. Defaults to two minutes. */
   holdMs?: number;
-  /** So long a new task may be unknown to the rules of policies that allow it; default three seconds. */
+  /**
+   * How long to retry a connection that network policies deny, because the policy data may not include a new
+   * task yet. Defaults to three seconds.
+   */
   unheardMs?: number;
-  /** How many are held at a time, of all services; default 1000. */
+  /** The maximum number of held connections across all Services. Defaults to 1000. */
   maxHeld?: number;
 }
 
-/** Who waits is asked for again, should the first time have been in vain. */
+/** How often demand is reported again while a connection waits, in case an earlier report had no effect. */
 const repeatMs = 2_000;
-/** Between two attempts to reach a task that is said to be ready. */
+/** The delay between attempts to connect to a ready endpoint. */
 const retryMs = 100;
 
 interface Door {
@@ -46,13 +52,13 @@ interface Door {
   port: number;
   jobs: readonly string[];
   targets: readonly string[];
-  /** Called when there are other targets. */
+  /** The callbacks of waiting connections, called when endpoints become available. */
   waiting: Set<() => void>;
 }
 
 export class Waker {
   readonly #options: Required<WakerOptions>;
-  /** By `10.96.0.7 80`. */
+  /** The listeners, keyed by Service address and port (`10.96.0.7 80`). */
   readonly #doors = new Map<string, Door>();
   readonly #sockets = new Set<Socket>();
   #held = 0;
@@ -68,13 +74,19 @@ export class Waker {
     };
   }
 
-  /** Ports that are held, for the table of this IP family: from elsewhere nobody gets in. */
+  /**
+   * Returns the listener ports for an IP family, so that the nftables table can block direct connections to
+   * them.
+   */
   portsOf(family: Family): number[] {
     const doors = [...this.#doors.values()].filter(({ address }) => familyWords(address).family === family);
     return doors.map(({ port }) => port).sort((left, right) => left - right);
   }
 
-  /** The rules, where those that lead nowhere and may wake a job lead here. */
+  /**
+   * Returns the rules, with scale-to-zero Services that have no endpoints redirected to this agent's
+   * listeners.
+   */
   async lead(rules: readonly ServicePortRule[]): Promise<ServicePortRule[]> {
     const wanted = new Set(rules.filter(canWait).map(keyOf));
     for (const [key, door] of this.#doors) if (!wanted.has(key)) this.#close(key, door);
@@ -83,7 +95,10 @@ export class Waker {
     return led;
   }
 
-  /** With tasks it has a door as well: for who waited until they came. */
+  /**
+   * Redirects the rule to a listener if it has no endpoints. The listener also stays open once there are
+   * endpoints, to serve the connections it holds.
+   */
   async #leadIn(rule: ServicePortRule): Promise<ServicePortRule> {
     const { address, port } = await this.#doorOf(rule);
     if (rule.targets.length > 0) return rule;
@@ -119,7 +134,10 @@ export class Waker {
     const { maxHeld, logger } = this.#options;
     client.on('error', () => client.destroy());
     if (this.#held >= maxHeld) {
-      logger.warn({ jobs: door.jobs, maxHeld }, 'too many connections wait for a task: one more is refused');
+      logger.warn(
+        { jobs: door.jobs, maxHeld },
+        'too many connections are waiting for a job to scale up from zero; rejecting a new connection',
+      );
       client.resetAndDestroy();
       return;
     }
@@ -131,7 +149,10 @@ export class Waker {
     else client.resetAndDestroy();
   }
 
-  /** A connection to a task; undefined when the client has gone, or none came in time. */
+  /**
+   * Waits for a ready task and connects to it. Returns undefined if the client disconnects or the wait times
+   * out.
+   */
   async #findTask(client: Socket, door: Door): Promise<Socket | undefined> {
     const { clock, random, holdMs, unheardMs, demand, isAllowed, logger } = this.#options;
     const endMs = clock.monotonicMs() + holdMs;
@@ -151,7 +172,10 @@ export class Waker {
       if (clock.monotonicMs() >= askedMs + repeatMs) {
         askedMs = clock.monotonicMs();
         demand(door.jobs).catch((error: unknown) =>
-          logger.warn({ err: error, jobs: door.jobs }, 'nobody could be told that a connection waits'),
+          logger.warn(
+            { err: error, jobs: door.jobs },
+            'failed to report a waiting connection to the API server; the job may not scale up from zero',
+          ),
         );
       }
       await this.#change(door, targets.length > 0 ? retryMs : repeatMs);
@@ -159,7 +183,7 @@ export class Waker {
     return undefined;
   }
 
-  /** Until there are other targets, or `mostMs` have passed. */
+  /** Waits until the endpoints change or `mostMs` has elapsed. */
   #change({ waiting }: Door, mostMs: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
@@ -172,7 +196,7 @@ export class Waker {
     });
   }
 
-  /** Who is being served goes on. */
+  /** Closes a listener. Connections that are already being proxied continue. */
   #close(key: string, { server, waiting }: Door): void {
     this.#doors.delete(key);
     server.close();

@@ -1,6 +1,6 @@
 /**
- * What tasks may have of a node: its capacity without what the system and the agent need, and without the
- * memory and the disk below which tasks are evicted. Pure.
+ * Computes a node's allocatable resources: its capacity minus the system and agent reservations and the hard
+ * eviction thresholds for memory and disk. Pure functions.
  */
 import { formatAmount, type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { GroupLimits } from '../cgroup/cgroups.ts';
@@ -8,19 +8,19 @@ import { amountOf, type Signal, type Threshold } from '../eviction/thresholds.ts
 import { cpuShares } from '../task/limits.ts';
 
 export interface Reserves {
-  /** For everything on the machine that is neither agent nor task. */
+  /** The resources reserved for processes other than the agent and its tasks. */
   system: ResourceList;
-  /** For the agent and what stands over containers. */
+  /** The resources reserved for the agent and the processes that supervise containers. */
   agent: ResourceList;
 }
 
-/** What tells that a resource runs out. */
+/** The eviction signal for each resource. */
 const signals: Record<string, Signal> = {
   memory: 'memory.available',
   'ephemeral-storage': 'nodefs.available',
 };
 
-/** For the node's status. */
+/** Returns the allocatable resources for the node's status. */
 export function allocatable(
   capacity: ResourceList,
   reserves: Reserves,
@@ -43,8 +43,8 @@ export function allocatable(
 }
 
 /**
- * The limits of the group of all tasks. Memory goes up to the reserves, a threshold beyond allocatable: tasks are
- * evicted before the kernel has to kill.
+ * Returns the limits for the parent cgroup of all tasks. The memory limit exceeds allocatable by the eviction
+ * threshold, so that tasks are evicted before the OOM killer acts.
  */
 export function tasksLimits(capacity: ResourceList, reserves: Reserves, maxProcesses: number): GroupLimits {
   const open = resourceAmounts(allocatable(capacity, reserves, []));

@@ -1,4 +1,4 @@
-/** What this machine is and has, as a Node's status tells it. */
+/** Detects the machine's capacity, system information and resource pressure for the Node status. */
 import { readFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { arch, availableParallelism, freemem, release, totalmem, type } from 'node:os';
@@ -28,13 +28,13 @@ export function machineCapacity(overrides: Record<string, string>): Record<strin
   };
 }
 
-/** Of the disk that tasks' files are on. */
+/** Returns the ephemeral storage capacity: the size of the file system that holds the tasks' files. */
 export async function diskCapacity(rootDirectory: string): Promise<Record<string, string>> {
   const { blocks, bsize } = await statfs(rootDirectory);
   return { 'ephemeral-storage': formatBytes(blocks * bsize) };
 }
 
-/** Another after each boot; empty where the system does not tell. */
+/** Returns the kernel's boot ID, which changes on every boot. Empty if the system has none. */
 export function bootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -66,7 +66,7 @@ export async function nodeInfo(
   };
 }
 
-/** kubelet's hard eviction thresholds. */
+/** Hard eviction thresholds for memory and disk, modeled on the kubelet's. */
 const minFreeMemoryBytes = 100 * 1024 ** 2;
 const minFreeDiskShare = 0.05;
 

@@ -1,4 +1,7 @@
-/** Who this node is, to the API server and as a server: its certificates, whether they are its own, and until when. */
+/**
+ * Loads and checks the node's client and serving certificates, including whom they identify and when they
+ * expire.
+ */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -18,14 +21,14 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
 
-/** PEM: of the agent as a server. */
+/** The PEM-encoded CA, certificate and key of the agent's HTTPS server. */
 export interface ServingFiles {
   ca: string;
   cert: string;
   key: string;
 }
 
-/** As whom the agent serves: what was in the files when they were read last. */
+/** The agent's serving certificate, as last read from its files. */
 export class ServingCertificate {
   files: ServingFiles;
   readonly #directory: string;
@@ -35,12 +38,14 @@ export class ServingCertificate {
     this.files = files;
   }
 
-  /** Throws ApiError BadRequest naming the file that is not there. */
+  /**
+   * Reads the certificate files. Throws ApiError BadRequest with the name of a missing or unreadable file.
+   */
   static async open(directory: string): Promise<ServingCertificate> {
     return new ServingCertificate(directory, await readServingFiles(directory));
   }
 
-  /** Whoever renews the certificate replaces the files. */
+  /** Returns a loop that reloads the server's certificate when a renewal replaces the files. */
   follow(
     server: { renew(files: ServingFiles): void },
     { clock, logger }: { clock: Clock; logger: Logger },
@@ -63,7 +68,7 @@ export class ServingCertificate {
 }
 
 async function readServingFiles(directory: string): Promise<ServingFiles> {
-  // One after another, so that of several that are missing always the same one is named.
+  // Read sequentially, so that the error names the same file every time if several are missing.
   const ca = await read(join(directory, 'ca.crt'));
   const cert = await read(join(directory, 'node.crt'));
   return { ca, cert, key: await read(join(directory, 'node.key')) };
@@ -74,11 +79,14 @@ async function read(path: string): Promise<string> {
     return await readFile(path, 'utf8');
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    throw new ApiError('BadRequest', `${path} ${isMissing ? 'is not there' : 'cannot be read'}`, {}, error);
+    throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);
   }
 }
 
-/** Throws ApiError BadRequest when the certificate that the API server is shown is another node's: all would be Forbidden. */
+/**
+ * Throws ApiError BadRequest if the client certificate belongs to a different node, because every API request
+ * would be Forbidden.
+ */
 export function refuseOthersCertificate(
   { clientCertificate }: Pick<ClusterConfig, 'clientCertificate'>,
   node: string,
@@ -86,10 +94,16 @@ export function refuseOthersCertificate(
   if (clientCertificate === undefined) return;
   const [, user = ''] = /^CN=(.*)$/m.exec(readCertificate(clientCertificate).subject) ?? [];
   if (user === `system:node:${node}`) return;
-  throw new ApiError('BadRequest', `--name ${node}: the certificate in the kubeconfig is for ${user}`);
+  throw new ApiError(
+    'BadRequest',
+    `--name ${node} does not match the certificate in the kubeconfig, which is for ${user}`,
+  );
 }
 
-/** For people: what is wrong with them, or until when they are good. */
+/**
+ * Returns the node's Certificate condition, which reports a problem with the serving certificate or its
+ * expiry time.
+ */
 export function certificateCondition(
   { cert }: ServingFiles,
   { address, nowMs }: { address: string; nowMs: number },
@@ -103,14 +117,17 @@ export function certificateCondition(
       type,
       status: 'False',
       reason: 'OtherAddress',
-      message: `node.crt is not for ${address}: there are no logs and no exec`,
+      message: `node.crt is not valid for the address ${address}, so logs and exec do not work on this node`,
     };
   return isEnding(validity, nowMs)
     ? { type, status: 'False', reason: 'Ending', message: `${message}: renew it` }
     : { type, status: 'True', reason: 'Valid', message };
 }
 
-/** Both certificates of the node, for renewing them. Throws ApiError BadRequest when they are not in files of their own. */
+/**
+ * Returns the node's client and serving certificates for renewal. Throws ApiError BadRequest unless each is
+ * in its own file.
+ */
 export function ownCertificates(
   flags: { name: string; address: string; pkiDirectory: string },
   config: ClusterConfig,
@@ -121,7 +138,7 @@ export function ownCertificates(
   if (!own || own.certificate === resolve(serving.certificate))
     throw new ApiError(
       'BadRequest',
-      '--rotate-certificates: the kubeconfig must name files with a client certificate, other than node.crt in --pki-dir',
+      '--rotate-certificates: the kubeconfig must reference a client certificate and key by file path, and the certificate must not be node.crt in --pki-dir',
     );
   const wanted = nodeCertificates(name, address);
   return [

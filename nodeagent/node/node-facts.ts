@@ -1,4 +1,7 @@
-/** What the tasks of a node need to know of it: where things are, and who hands out what. */
+/**
+ * The node's configuration and shared services that running a task requires: directories, addresses, networks
+ * and device pools.
+ */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
@@ -16,71 +19,79 @@ import type { AllowedPath } from '../volumes/host-path.ts';
 import type { TaskCertificates } from '../volumes/task-certificates.ts';
 
 export interface AgentPrograms {
-  /** What runs them. */
+  /** The path of the Node.js binary that runs the programs. */
   node: string;
-  /** Where they are, with all that they load. */
+  /** The directory that contains the programs and their dependencies. */
   directory: string;
 }
 
 export interface NodeFacts {
   name: string;
   address: string;
-  /** Beside it, of the other IP family. */
+  /** The node's address in the other IP family, if it is dual-stack. */
   secondAddress?: string | undefined;
   memoryBytes: number;
-  /** Another after each boot of the machine. */
+  /** The kernel's boot ID, which changes on every boot. */
   bootId?: string;
-  /** Where the agent keeps all that is its own: nobody else is told of a path below them. */
+  /** The agent's private directories. Paths below them are not revealed to users. */
   ownDirectories?: readonly string[];
   logDirectory: string;
-  /** Logs of tasks that are gone; absent: they go, too. */
+  /** Retains the logs of deleted tasks. If unset, logs are deleted with their task. */
   keptLogs?: KeptLogs;
   imageDirectory: string;
-  /** Files of tasks, one directory each. */
+  /** The directory for task files, with one subdirectory per task. */
   volumeDirectory: string;
-  /** Absent: it has no volumes of claims. */
+  /** The directories that back PersistentVolumeClaims. Unset if the node does not support claims. */
   claims?: ClaimDirectories;
-  /** Files of the node that tasks may mount; none by default. */
+  /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
-  /** Directories of the node that every container without an image sees. */
+  /** The host directories that are mounted into every container without an image. */
   sharedDirectories?: readonly AllowedPath[];
-  /** Who answers the cluster's names; absent: nobody here. */
+  /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
-  /** For tasks that want a network of their own; absent: they cannot have one here. */
+  /**
+   * Creates network namespaces for tasks with `hostNetwork: false`. Unset if the node does not support them.
+   */
   networks?: TaskNetworks;
-  /** Who may reach these tasks, and whom they may; absent where there are no such networks. */
+  /** Enforces network policies. Unset if the node has no task network. */
   policies?: NodePolicies;
-  /** Services whose addresses tasks of the namespace find in their environment. */
+  /** Returns the Services for which the namespace's tasks get environment variables. */
   linkedServices?: (namespace: string) => readonly Service[];
-  /** Devices it hands out; absent where it has none. */
+  /** Assigns devices to containers. Unset if the node has no devices. */
   devices?: Pick<DevicePool, 'assign'>;
-  /** How tasks reach the API as their service accounts; absent: they cannot. */
+  /** Provides tasks with service account credentials for the API server. If unset, tasks get none. */
   apiAccess?: ApiAccess;
-  /** By which tasks know each other; absent: they have none. */
+  /** Issues the certificates with which tasks authenticate each other. If unset, tasks get none. */
   certificates?: Pick<TaskCertificates, 'credential' | 'root'>;
-  /** Cores for tasks that want some for themselves; absent: all share all. */
+  /** Assigns exclusive CPUs. If unset, all tasks share all CPUs. */
   cpus?: Pick<CpuPool, 'assign'>;
-  /** Parent of the tasks' groups. */
+  /** The parent cgroup of all tasks. */
   cgroupParent: string;
-  /** Whether tasks can have users of their own, or why not; absent: they have none. */
+  /**
+   * User namespace support. `problem` is the reason why it is unavailable. If unset, tasks get no user
+   * namespaces.
+   */
   userNamespaces?: { problem?: string };
-  /** Why no images can run here; absent: they can. */
+  /** The reason why this node cannot run images. Unset if it can. */
   imageProblem?: string;
-  /** For the programs of frameworks that run tasks themselves; absent: they cannot run here. */
+  /** Serves Mesos executors. If unset, executors cannot run on this node. */
   executors?: {
-    /** Gives the executor an address where it finds its agent from now on. */
+    /** Opens the endpoint at which the executor reaches the agent. */
     open(record: TaskRecord): Promise<void>;
-    /** False when it does not listen. */
+    /** Asks the executor to shut down. Returns false if it is not subscribed. */
     shutDown(uid: string): boolean;
   };
-  /** What containers without an image can run of the agent's own; absent: nothing. */
+  /** Gantry's helper programs, which containers without an image can run. If unset, they are unavailable. */
   programs?: AgentPrograms;
-  /** For `gantry-fetch --cache`; absent: it downloads every time. */
+  /** The download caches for `gantry-fetch --cache`. If unset, files are downloaded every time. */
   fetchCaches?: FetchCaches;
   /** Absent with the unconfined driver. */
   cgroups?: Cgroups;
-  /** The disk that tasks' files are on, `254:0`; absent: none that can be limited. */
+  /**
+   * The device number of the disk that holds task files, such as `254:0`. Unset if it does not support I/O
+   * limits.
+   */
   disk?: string;
-  /** For tasks that may run at most once; absent: they cannot run here. */
+  /** Enforces self-fencing for AtMostOnce tasks. If unset, such tasks cannot run on this node. */
   fence?: Fence;
 }

@@ -1,9 +1,10 @@
 /**
- * Renews the node's Lease: the sign of life without which the control plane gives the node up, and what keeps a second
- * machine of the same name from running the node's tasks as well.
+ * Renews the node's Lease. The lease is the heartbeat without which the control plane declares the node lost.
+ * It also prevents a second machine with the same name from running the node's tasks.
  *
- * Invariants: it is renewed as long as the agent lives and can reach the API server, whatever else fails or takes long;
- * of two agents one has it. The other gets it only when it was not renewed for as long as it is good for.
+ * Invariants: the lease is renewed as long as the agent runs and can reach the API server, regardless of
+ * other failures or delays. Only one agent holds it, and another takes over only after it has gone unrenewed
+ * for its full duration.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
@@ -21,46 +22,54 @@ import { Loop } from '../../lib/loop.ts';
 import type { AnsweredAddresses } from '../network/l2-announcer/answered-addresses.ts';
 
 export interface NodeLeaseOptions {
-  /** Should share no connections with others: a request on one that has died silently takes its whole deadline. */
+  /**
+   * A client with its own connections. On a shared connection that has silently died, a renewal would block
+   * until its timeout.
+   */
   client: Client;
   /** The node's name. */
   node: string;
-  /** `address:port` of this agent: there can be no other. */
+  /** The `address:port` of this agent, which identifies it uniquely. */
   agent: string;
   leaseDurationSeconds: number;
-  /** What the node answers for on its links: while it does, it is heard more often. */
+  /** The layer 2 announcer. While it announces load balancer IPs, the lease is renewed more often. */
   answered?: Pick<AnsweredAddresses, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
-  /** Called before a renewal is sent; what it returns, when the renewal has been confirmed. */
+  /**
+   * Called before each renewal is sent. The function that it returns is called after the renewal succeeds.
+   */
   onRenewal?: () => () => Promise<void>;
   logger: Logger;
   clock?: Clock;
 }
 
-/** While it answers for others: four times in what that is good for. */
+/** The renewal interval while the node announces load balancer IPs: a quarter of their lifetime. */
 const answeringMs = (answersForSeconds * 1000) / 4;
 
-/** Of the Lease: where the agent is that renews it. */
+/** The Lease annotation that holds the address of the agent that renews it. */
 const agentAnnotation = 'gantry.dev/agent';
 
-/** Another agent that has the lease; whether it lives shows when it renews it. */
+/** Another agent that holds the lease. A change of `renewTime` shows that it is still running. */
 interface Rival {
   agent: string;
   renewTime: string | undefined;
-  /** Monotonic. */
+  /** The monotonic time at which this agent first saw the other holder. */
   seenMs: number;
 }
 
 export class NodeLease {
-  /** Resolves when it was renewed for the first time, or when that could not be tried: tasks may be looked after. */
+  /**
+   * Resolves after the first renewal succeeds or fails with an error. The agent may then start managing
+   * tasks.
+   */
   readonly settled: Promise<void>;
-  /** Resolves when another agent renews it, with where that is. */
+  /** Resolves with the other agent's address if another agent is renewing the lease. */
   readonly taken: Promise<string>;
   #settle = (): void => {};
   #take: (agent: string) => void = () => {};
   readonly #options: NodeLeaseOptions;
   readonly #clock: Clock;
   readonly #loop: Loop;
-  /** As it was written last. */
+  /** The Lease as this agent last wrote it. */
   #lease: Lease | undefined;
   #rival: Rival | undefined;
 
@@ -74,7 +83,7 @@ export class NodeLease {
     this.taken = new Promise((resolve) => {
       this.#take = resolve;
     });
-    // Four times in its duration, and each time for no longer than until the next.
+    // Renew four times per lease duration. Each attempt times out when the next one is due.
     const intervalMs = (leaseDurationSeconds * 1000) / 4;
     const { answered } = options;
     const step = async (): Promise<number> => {
@@ -105,7 +114,7 @@ export class NodeLease {
       await this.#renew(known, signal);
       this.#settle();
     } catch (error) {
-      // Somebody else wrote it; or the answer to a renewal was lost.
+      // The cached Lease is outdated if another client wrote it or the response to a renewal was lost.
       const isOutdated = this.#lease && hasReason(error, 'Conflict', 'NotFound');
       this.#lease = undefined;
       if (isOutdated) return this.#turn(signal);
@@ -134,7 +143,7 @@ export class NodeLease {
     const renewTime = lease?.spec.renewTime;
     if (this.#rival?.agent !== holder) {
       this.#rival = { agent: holder, renewTime, seenMs: this.#clock.monotonicMs() };
-      logger.warn({ node, holder }, 'another agent had this node last: waiting until its lease has run out');
+      logger.warn({ node, holder }, "another agent holds this node's lease; waiting for it to expire");
     } else if (this.#rival.renewTime !== renewTime) this.#take(holder);
     const durationMs = 1000 * (lease?.spec.leaseDurationSeconds ?? leaseDurationSeconds);
     return (
@@ -172,10 +181,10 @@ export class NodeLease {
   }
 }
 
-/** What to tell the people who started the second one. */
+/** Returns the error for an agent that was started with the name of a node that already has one. */
 export function takenError(node: string, agent: string): ApiError {
   return new ApiError(
     'Conflict',
-    `node ${node} has an agent already, at ${agent}: give this machine a name and a certificate of its own`,
+    `node ${node} already has an agent at ${agent}; give this machine its own node name and certificate`,
   );
 }

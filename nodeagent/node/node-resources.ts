@@ -1,6 +1,6 @@
 /**
- * What the agent does about its node's resources, put together: measuring, and where there are control groups the
- * limits of all tasks together, and eviction.
+ * Sets up the agent's resource management: usage sampling and, on nodes with cgroups, the overall task
+ * limits, eviction and overcommit.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -43,31 +43,37 @@ export interface NodeResourcesOptions {
   records: () => readonly TaskRecord[];
   bound?: () => readonly Task[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
-  /** Removes what no task needs of the images. */
+  /** Frees disk space by removing images that no task uses. */
   freeImageSpace: () => Promise<unknown>;
-  /** The node's conditions are others now. */
+  /** Called when the node's conditions or reclaimable resources change. */
   onChange: () => void;
   logger: Logger;
 }
 
 export interface NodeResources {
   usage: UsageSampler;
-  /** Absent where tasks are plain processes. */
+  /** Evicts tasks under resource pressure. Unset with the unconfined driver. */
   evictor?: Evictor;
-  /** Absent there as well, and where nothing is to be lent. */
+  /** Manages overcommit. Unset with the unconfined driver or `--lending off`. */
   lender?: Lender;
   start(): void;
   stop(): Promise<void>;
 }
 
-/** Sets the limits of all tasks together; whatever runs already is below them from now on. */
+/**
+ * Creates the resource managers and sets the limits on the parent cgroup of all tasks, which also apply to
+ * running tasks.
+ */
 export async function nodeResources(options: NodeResourcesOptions): Promise<NodeResources> {
   const { flags, cgroups, capacity, logger } = options;
   const machineMost = await maxProcesses();
   const most = Math.min(flags.maxProcesses ?? machineMost, machineMost);
   const limits = tasksLimits(capacity, flags.reserves, most);
   await cgroups.limit(flags.cgroupParent, limits).catch((error: unknown) => {
-    logger.warn({ err: error }, 'the tasks of this node use more than it has: they are not limited together');
+    logger.warn(
+      { err: error },
+      'failed to set the overall resource limits for tasks; they may already use more than the node has',
+    );
   });
   const usage = usageSampler(options);
   const evictor = createEvictor(options, usage, limits);
@@ -86,7 +92,10 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
   };
 }
 
-/** Beyond what evictions begin at, so much of the node is left to those who grow. */
+/**
+ * The fraction of allocatable memory that overcommit leaves free above the eviction threshold, as headroom
+ * for growing tasks.
+ */
 const lendingReserve = 0.05;
 
 function createLender(
@@ -112,7 +121,7 @@ function createLender(
   });
 }
 
-/** Where tasks are plain processes, which can only be measured. */
+/** Creates the resource management for the unconfined driver, which only measures usage. */
 export function plainResources({ flags, records, ...options }: PlainOptions): NodeResources {
   const usage = usageSampler({
     ...options,
@@ -176,7 +185,10 @@ function usageSampler({
   });
 }
 
-/** Not what is bound into the task's directory for its containers: that may be the node's. */
+/**
+ * Returns the directories that count towards a task's disk usage. Bind mounts are excluded, because they may
+ * contain the node's own files.
+ */
 function directoriesOf(
   { uid, task, containers }: TaskRecord,
   { rootDirectory, logDirectory }: Pick<AgentFlags, 'rootDirectory' | 'logDirectory'>,
@@ -191,7 +203,7 @@ function directoriesOf(
   };
 }
 
-/** Of tasks that are over, or gone: all they still have on the disk. */
+/** Deletes the logs of finished and deleted tasks, which is all that they still have on disk. */
 async function removeOldLogs(
   { logDirectory }: Pick<AgentFlags, 'logDirectory'>,
   records: readonly TaskRecord[],

@@ -1,6 +1,6 @@
 /**
- * What a node needs before it can run tasks: a container driver that works here, cgroups, devices, network, and
- * the guard of AtMostOnce tasks. Made once, when the agent starts.
+ * Sets up what a node needs before it can run tasks: a working container driver, cgroups, devices,
+ * networking, and fencing for AtMostOnce tasks. Runs once at agent startup.
  */
 import { mkdir } from 'node:fs/promises';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -36,7 +36,7 @@ import type { ServingCertificate } from './node-certificates.ts';
 import type { AgentPrograms, NodeFacts } from './node-facts.ts';
 import { type Preflight, preflight } from './preflight.ts';
 
-/** What every part of the agent's process is made from. */
+/** The dependencies shared by all components of the agent. */
 export interface AgentContext {
   flags: AgentFlags;
   config: ClusterConfig;
@@ -44,7 +44,10 @@ export interface AgentContext {
   serving: ServingCertificate;
   logger: Logger;
   programs: AgentPrograms;
-  /** The tasks of the node. Parts are made before the agent, and may ask for them only after it. */
+  /**
+   * Returns the node's task records. Components are created before the NodeAgent, and must not call this
+   * until it exists.
+   */
   records: () => TaskRecord[];
 }
 
@@ -52,14 +55,14 @@ export interface NodeSetup extends Preflight {
   runtime: Runtime;
   capacity: ResourceList;
   devices: DevicePool;
-  /** Started. */
+  /** The node's network, already started. */
   network: NodeNetwork;
   cpus?: CpuPool;
-  /** Whether tasks can have addresses of their own. */
+  /** Whether tasks can have their own IP addresses. */
   hasTaskNetworks: boolean;
-  /** Which, where it is not the controllers who choose. */
+  /** The task CIDR from `--task-cidr`. Unset if the controllers allocate it or there is none. */
   taskRange?: string;
-  /** For the tasks of the node. */
+  /** The node's configuration and services that task runners use. */
   facts: NodeFacts;
 }
 
@@ -191,7 +194,10 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
   };
 }
 
-/** Plain processes have no networks of their own, and an engine that was there before has its own ones. */
+/**
+ * Returns the task CIDR. Undefined with the unconfined driver, which has no network namespaces, or an
+ * external containerd, which manages its own.
+ */
 function taskCidrOf({ taskCidr, criEndpoint }: AgentFlags, driver: DriverName): string | undefined {
   return driver !== 'unconfined' && criEndpoint === undefined ? taskCidr : undefined;
 }

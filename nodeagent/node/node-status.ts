@@ -1,4 +1,4 @@
-/** The Node object this agent wants to be known by. Pure. */
+/** Builds the Node object and status that this agent reports. Pure functions. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Node, NodeStatus, Taint } from '../../api/kinds/nodes/node.ts';
 import { renamedLabels } from '../../api/kinds/nodes/node-labels.ts';
@@ -11,42 +11,52 @@ import { allAddresses } from '../network/ip-family.ts';
 import type { DriverName } from '../runtime/runtime.ts';
 import { architecture, operatingSystem } from './machine.ts';
 
-/** What does not change while the agent lives. */
+/** The node's properties that stay constant while the agent runs. */
 export interface NodeIdentity {
   name: string;
   address: string;
-  /** Beside it, of the other IP family. */
+  /** The node's address in the other IP family, if it is dual-stack. */
   secondAddress?: string | undefined;
   port: number;
   labels: Record<string, string>;
-  /** Those that the node joins with. */
+  /** The taints to set when the node first registers. */
   taints?: readonly Taint[];
   capacity: Record<string, string>;
-  /** What tasks may have of it. */
+  /** The part of the capacity that tasks can request. */
   allocatable: Record<string, string>;
   nodeInfo: NonNullable<NodeStatus['nodeInfo']>;
-  /** Where it keeps volumes of claims; absent: it has no place for them. */
+  /** The directory for the volumes of PersistentVolumeClaims. Unset if the node does not support them. */
   volumeDirectory?: string;
-  /** Where addresses of its tasks are taken from, `10.88.1.0/24`, or with a comma one of each IP family; absent: the controllers say it, or tasks have none of their own. */
+  /**
+   * The task CIDR, such as `10.88.1.0/24`, or one per IP family separated by a comma. Unset if the
+   * controllers allocate it or there is no task network.
+   */
   taskRange?: string;
-  /** GPUs of which tasks may have parts; absent: it was not asked for any. */
+  /** The GPUs of which tasks may request a fraction. Unset without `--shared-gpus`. */
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
-  /** Plain processes are for all tasks, not only for those that say so. */
+  /**
+   * Whether an unconfined node accepts all tasks, not only those that tolerate the gantry.dev/unconfined
+   * taint.
+   */
   plainForAll?: boolean;
-  /** Why this driver, for people. */
+  /** A human-readable explanation of why this driver was chosen. */
   driverReason: string;
   /** When this agent process started. Its first status has a later heartbeat, which `gantry join` waits for. */
   startedMs?: number;
 }
 
 export interface NodeState {
-  /** Of the machine, and of what is there for its tasks. */
+  /**
+   * The node's conditions other than Ready and Unconfined, such as resource pressure and network features.
+   */
   conditions: NewCondition[];
   images: Image[];
-  /** What tasks reserve and do not use; absent: nothing is lent. */
+  /**
+   * The resources that tasks request but do not use, available for overcommit. Unset if overcommit is off.
+   */
   reclaimable?: ResourceList;
-  /** Why no tasks can run here; absent: they can. */
+  /** The reason why the node cannot run tasks. Unset if it is ready. */
   notReady?: { reason: string; message: string };
 }
 
@@ -65,7 +75,7 @@ function ownTaints({ driver, plainForAll }: NodeIdentity): Taint[] {
   return driver === 'unconfined' && !plainForAll ? [{ key: taints.unconfined, effect: 'NoSchedule' }] : [];
 }
 
-/** What a new Node says. */
+/** Returns the spec for a newly registered Node. */
 export function nodeSpec(identity: NodeIdentity): Node['spec'] {
   return { taints: [...ownTaints(identity), ...(identity.taints ?? [])], ...rangesOf(identity) };
 }
@@ -75,7 +85,7 @@ function rangesOf({ taskRange }: NodeIdentity): Pick<Node['spec'], 'podCIDR' | '
   return podCIDR === undefined ? {} : { podCIDR, podCIDRs: [podCIDR, ...others] };
 }
 
-/** Conditions of others in the present status are kept. */
+/** Returns the desired Node status. Conditions that other components have set are preserved. */
 export function nodeStatus(
   identity: NodeIdentity,
   state: NodeState,
@@ -92,7 +102,12 @@ export function nodeStatus(
     },
     state.notReady
       ? { type: 'Ready', status: 'False', ...state.notReady }
-      : { type: 'Ready', status: 'True', reason: 'AgentReady', message: 'the agent runs tasks' },
+      : {
+          type: 'Ready',
+          status: 'True',
+          reason: 'AgentReady',
+          message: 'the node agent is ready to run tasks',
+        },
   ];
   const lastHeartbeatTime = heartbeat(known, nowMs, identity.startedMs);
   return {
@@ -114,7 +129,10 @@ export function nodeStatus(
   };
 }
 
-/** With what people and other programs say that the machine has: resources such as `example.com/dongle`. */
+/**
+ * Returns capacity and allocatable, preserving extended resources such as `example.com/dongle` that users or
+ * other programs have added.
+ */
 function roomOf(
   { capacity, allocatable }: NodeIdentity,
   known: NodeStatus,
@@ -126,7 +144,7 @@ function roomOf(
 
 const nothing: ResourceList = { cpu: '0', memory: '0' };
 
-/** Said from the first time that there is something. */
+/** Returns the `reclaimable` status field. It is omitted until it first becomes non-zero. */
 function reclaimableOf(
   { reclaimable = nothing }: NodeState,
   known: NodeStatus,
@@ -135,7 +153,10 @@ function reclaimableOf(
   return isWorthSaying ? { reclaimable } : {};
 }
 
-/** The same for so long: that the node is heard its lease says, and each other time would be a write. */
+/**
+ * How often lastHeartbeatTime is updated. The Lease is the real heartbeat, so more frequent updates would
+ * only add writes.
+ */
 const heartbeatMs = 5 * 60_000;
 
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
@@ -146,7 +167,7 @@ function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): st
   return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }
 
-/** A merge patch with the parts of the status that the server does not know yet; undefined when there are none. */
+/** Returns a merge patch with the status fields that have changed, or undefined if none have. */
 export function changedStatus(known: NodeStatus, wanted: NodeStatus): Partial<NodeStatus> | undefined {
   const changed = Object.entries(wanted).filter(
     ([field, value]) => !isDeepStrictEqual(known[field as keyof NodeStatus], value),
@@ -160,7 +181,10 @@ export function changedStatus(known: NodeStatus, wanted: NodeStatus): Partial<No
   } as Partial<NodeStatus>;
 }
 
-/** Labels, taints and the range of ours that the object lacks; undefined when it has them all. */
+/**
+ * Returns a merge patch with the agent's labels, taints and task CIDR that the Node lacks, or undefined if it
+ * has them all.
+ */
 export function missingMarks(node: Node, identity: NodeIdentity): Record<string, unknown> | undefined {
   const has = node.metadata.labels ?? {};
   const labels = Object.entries(nodeLabels(identity)).filter(([key, value]) => has[key] !== value);

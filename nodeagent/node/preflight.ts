@@ -1,4 +1,6 @@
-/** Which driver can work on this machine, tried rather than guessed, and why, in plain words. */
+/**
+ * Tests which container driver works on this machine, and explains the result in a human-readable message.
+ */
 import { access, constants, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -14,19 +16,19 @@ export type DriverChoice = 'auto' | DriverName;
 
 export interface Preflight {
   driver: DriverName;
-  /** For the node's condition. */
+  /** The explanation of the choice, for the node's Unconfined condition. */
   reason: string;
   cgroups?: Cgroups;
-  /** Why containers cannot have users of their own; absent: they can. */
+  /** The reason why user namespaces are unavailable. Unset if they work. */
   userNamespaceProblem?: string;
-  /** Why no images can run; absent: they can. */
+  /** The reason why the node cannot run images. Unset if it can. */
   imageProblem?: string;
 }
 
 export interface PreflightOptions {
   rootDirectory: string;
   cgroupParent: string;
-  /** An engine that is there: none has to be installed. */
+  /** The endpoint of an existing containerd. If set, containerd need not be installed. */
   criEndpoint?: string | undefined;
 }
 
@@ -35,36 +37,39 @@ const tools = {
   cri: ['containerd', 'ctr', 'runc', 'umoci', 'skopeo', 'cgcreate', 'busybox'],
 };
 
-/** Throws ApiError ServiceUnavailable when a driver is asked for that cannot work. */
+/** Selects a driver. Throws ApiError ServiceUnavailable if the explicitly requested driver cannot work. */
 export async function preflight(wanted: DriverChoice, options: PreflightOptions): Promise<Preflight> {
-  if (wanted === 'unconfined') return plainProcesses('driver unconfined was asked for', options);
+  if (wanted === 'unconfined') return plainProcesses('the unconfined driver was requested', options);
   const cgroups = await detectCgroups();
   const driver = wanted === 'cri' ? 'cri' : 'oci';
   const problem = await containerProblem(driver, options, cgroups);
   if (problem === undefined && cgroups) {
     const userNamespaceProblem =
       driver === 'cri'
-        ? 'the driver cri gives containers the users of the node'
+        ? 'the cri driver does not support user namespaces'
         : await idMappingProblem(options.rootDirectory);
     return {
       ...(userNamespaceProblem === undefined ? {} : { userNamespaceProblem }),
       driver,
-      reason: `tasks are containers, limited by cgroup v${cgroups.version}`,
+      reason: `tasks run in containers, limited by cgroup v${cgroups.version}`,
       cgroups,
     };
   }
   if (wanted !== 'auto')
-    throw new ApiError('ServiceUnavailable', `driver ${wanted} cannot work here: ${problem}`);
+    throw new ApiError('ServiceUnavailable', `driver ${wanted} cannot be used on this machine: ${problem}`);
   return plainProcesses(problem ?? '', options);
 }
 
 async function plainProcesses(why: string, { rootDirectory }: PreflightOptions): Promise<Preflight> {
   const imageProblem = await rootlessProblem(rootDirectory);
-  const images = imageProblem === undefined ? 'images run in user namespaces' : `no images: ${imageProblem}`;
+  const images =
+    imageProblem === undefined
+      ? 'images run in user namespaces'
+      : `images are not supported: ${imageProblem}`;
   return {
     driver: 'unconfined',
-    reason: `tasks are plain processes without limits: ${why}; ${images}`,
-    userNamespaceProblem: 'tasks are plain processes',
+    reason: `tasks run as plain processes without resource limits: ${why}; ${images}`,
+    userNamespaceProblem: 'tasks run as plain processes',
     ...(imageProblem === undefined ? {} : { imageProblem }),
   };
 }
@@ -74,16 +79,17 @@ async function containerProblem(
   { rootDirectory, cgroupParent, criEndpoint }: PreflightOptions,
   cgroups: Cgroups | undefined,
 ): Promise<string | undefined> {
-  if (process.platform !== 'linux') return `containers need Linux, this is ${process.platform}`;
-  if (process.getuid?.() !== 0) return 'the agent does not run as root';
+  if (process.platform !== 'linux')
+    return `containers require Linux, but this machine runs ${process.platform}`;
+  if (process.getuid?.() !== 0) return 'the agent is not running as root';
   const isTheirs = (tool: string): boolean => criEndpoint !== undefined && tool === 'containerd';
   const missing = await missingTools(tools[driver].filter((tool) => !isTheirs(tool)));
-  if (missing.length > 0) return `not installed: ${missing.join(', ')}`;
-  if (!cgroups) return 'no control groups are mounted on /sys/fs/cgroup';
+  if (missing.length > 0) return `required tools are not installed: ${missing.join(', ')}`;
+  if (!cgroups) return 'no cgroup file system is mounted at /sys/fs/cgroup';
   try {
     await cgroups.create(cgroupParent);
   } catch (error) {
-    return `control groups cannot be made: ${messageOf(error)}`;
+    return `failed to create a cgroup: ${messageOf(error)}`;
   }
   return overlayProblem(rootDirectory);
 }
@@ -100,14 +106,17 @@ async function missingTools(wanted: readonly string[]): Promise<string[]> {
   return wanted.filter((_tool, index) => !found[index]);
 }
 
-/** Some file systems, and some sandboxes, refuse overlays. */
+/**
+ * Tries an overlay mount, which some file systems and sandboxes do not allow. Returns the error message if it
+ * fails.
+ */
 async function overlayProblem(rootDirectory: string): Promise<string | undefined> {
   const home = join(rootDirectory, 'preflight');
   const [lower, upper, work, merged = ''] = ['lower', 'upper', 'work', 'merged'].map((name) =>
     join(home, name),
   );
   try {
-    // An agent that was killed here has left its mount.
+    // Remove any mount left by an agent that was killed during this check.
     await removeTaskDirectory(home);
     for (const directory of [lower, upper, work, merged]) await mkdir(`${directory}`, { recursive: true });
     const options = `lowerdir=${lower},upperdir=${upper},workdir=${work}`;

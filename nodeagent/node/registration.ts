@@ -1,8 +1,8 @@
 /**
- * Keeps this node known to the API server: its Node object and its status. That the node lives is told apart from
- * both, and cheaper, by its lease (node-lease.ts).
+ * Registers the Node with the API server and keeps its status up to date. Liveness is reported separately,
+ * and more cheaply, through the Lease (node-lease.ts).
  *
- * Invariant: a node that somebody deleted stays out until its agent is started again, or the object is made by hand.
+ * Invariant: a deleted Node is not registered again until its agent restarts or a user recreates the object.
  */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -24,14 +24,14 @@ import {
 export interface RegistrationOptions {
   client: Client;
   identity: NodeIdentity;
-  /** Looked up at every turn. */
+  /** Returns the node's current state. Called for every status update. */
   observe: () => Promise<NodeState>;
   logger: Logger;
   clock?: Clock;
 }
 
 const statusIntervalMs = 10_000;
-/** How often the agent of a deleted node says that it is out. */
+/** How often the agent logs a warning while its Node is deleted. */
 const outIntervalMs = 600_000;
 
 export class Registration {
@@ -64,7 +64,8 @@ export class Registration {
 
   start(): void {
     let isNobodysDecision = false;
-    // A backup from before the node joined knows nothing of it.
+    // A Node that disappears in a restore was not deleted on purpose: the backup predates it. Register it
+    // again.
     this.#node.onList((isRestored) => {
       isNobodysDecision = isRestored;
       queueMicrotask(() => {
@@ -83,7 +84,7 @@ export class Registration {
     await Promise.all([this.#node.stop(), this.#status.stop()]);
   }
 
-  /** The images changed, or something else that the status tells. */
+  /** Triggers a status update, for example after the node's images have changed. */
   wake(): void {
     this.#status.wake();
   }
@@ -91,10 +92,7 @@ export class Registration {
   async #update(): Promise<number | undefined> {
     const { client, identity, observe, logger } = this.#options;
     if (this.#isDeleted) {
-      logger.warn(
-        { node: identity.name },
-        'the node was deleted: it is out until this agent is started again',
-      );
+      logger.warn({ node: identity.name }, 'the node was deleted; restart this agent to register it again');
       return outIntervalMs;
     }
     const node = this.#node.cache.get(identity.name) ?? (await this.#register());
@@ -109,7 +107,10 @@ export class Registration {
     return undefined;
   }
 
-  /** Labels an operator has changed are his: the API server refuses them, and the status goes on without. */
+  /**
+   * Adds the agent's missing labels, taints and CIDR. Ignores Forbidden, which the API server returns for
+   * labels that an operator has changed.
+   */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;
     const marks = missingMarks(node, identity);
@@ -118,7 +119,10 @@ export class Registration {
       await client.patch(Node, { name: identity.name }, { type: 'merge', body: marks });
     } catch (error) {
       if (!hasReason(error, 'Forbidden')) throw error;
-      logger.debug({ node: identity.name, err: error }, 'labels of the node stay as they are');
+      logger.debug(
+        { node: identity.name, err: error },
+        "not allowed to update the node's labels; leaving them unchanged",
+      );
     }
   }
 

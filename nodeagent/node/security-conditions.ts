@@ -1,9 +1,13 @@
-/** What a node tells of its own safety: whether containers have users of their own, and holes known in its runtime. Pure. */
+/**
+ * The node's security conditions: whether containers run in user namespaces, and whether the runtime has
+ * known vulnerabilities. Pure functions.
+ */
 import type { NewCondition } from '../../api/meta/conditions.ts';
 
 /**
- * Release lines of runc, and the first of each without CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881:
- * break-outs through masked paths, /dev/console and /proc, by an image or a mount that races.
+ * For each runc release line, the first version that fixes CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881.
+ * These are container escapes through masked paths, /dev/console and /proc, triggered by a malicious image or
+ * a mount race.
  */
 const firstFixed: readonly [major: number, minor: number, patch: number][] = [
   [1, 2, 8],
@@ -14,7 +18,7 @@ export function securityConditions({
   runtimeVersion,
   userNamespaceProblem,
 }: {
-  /** `runc://1.1.5`. */
+  /** The runtime's name and version, such as `runc://1.1.5`. */
   runtimeVersion: string;
   userNamespaceProblem: string | undefined;
 }): NewCondition[] {
@@ -25,8 +29,8 @@ export function securityConditions({
       status: hasUsers ? 'True' : 'False',
       reason: hasUsers ? 'OwnUsers' : 'UsersOfTheNode',
       message: hasUsers
-        ? 'containers from images have users of their own'
-        : `root in a container is root of the node: ${userNamespaceProblem}`,
+        ? 'containers with an image run in their own user namespace'
+        : `root in a container is also root on the node: ${userNamespaceProblem}`,
     },
     runtimeCondition(runtimeVersion, hasUsers),
   ];
@@ -43,8 +47,8 @@ function runtimeCondition(runtimeVersion: string, hasUsers: boolean): NewConditi
   if (isNewer || (fixed && Number(patch) >= fixed[2]))
     return { type, status: 'False', reason: 'NoKnownHoles', message: `runtime ${runtimeVersion}` };
   const relief = hasUsers
-    ? 'users of their own keep containers from images from using them'
-    : 'run only images that are trusted';
-  const message = `runtime ${runtimeVersion} has CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881 unless its distribution fixed them (1.2.8, 1.3.3): ${relief}`;
+    ? 'user namespaces prevent containers with an image from exploiting them'
+    : 'run only trusted images';
+  const message = `runtime ${runtimeVersion} is affected by CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881 (fixed in 1.2.8 and 1.3.3) unless your distribution has patched it; ${relief}`;
   return { type, status: 'True', reason: 'KnownHoles', message };
 }

@@ -1,11 +1,13 @@
 /**
- * Which lent task has to end, when the owners of its room want it. Pure.
+ * Decides which task on reclaimed resources to evict when the tasks that reserved those resources need them
+ * back. Pure functions.
  *
- * Memory has to be free before an owner needs it: what is left, less what the owners will have taken by the time a
- * task has ended, must not fall below the reserve. CPU comes back at once, by the weights of the groups: a task ends
- * only when it has had next to none for long, so that it can go on elsewhere.
+ * Memory must be freed in advance: free memory, minus the reserving tasks' expected growth during one
+ * eviction, must stay above the reserve. CPU returns immediately through cgroup weights, so a task is evicted
+ * only after prolonged starvation, to let it run elsewhere.
  *
- * First goes the lowest band, in it who has more than it asked for, then whose end costs the least work and is enough.
+ * Eviction order: the lowest priority band, then tasks above their request, then the task that frees enough
+ * memory and loses the least work.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatMebibytes, formatMilliCpu } from '../../api/meta/quantity.ts';
@@ -15,16 +17,19 @@ export interface Guest {
   priority: number;
   requestedMemoryBytes: number;
   memoryBytes: number;
-  /** CPU time it has used: what is lost with it. */
+  /** The CPU time that the task has used, as a measure of the work that eviction would lose. */
   workNanos: number;
   isEnding: boolean;
 }
 
 export interface MemoryView {
   atMs: number;
-  /** Of the node, for all tasks. */
+  /** The free memory available to tasks on the node. */
   leftBytes: number;
-  /** What all tasks but the lent ones use, and request. */
+  /**
+   * The memory usage of all tasks that do not run on reclaimed resources. `requestedBytes` is their total
+   * request.
+   */
   ownersBytes: number;
   requestedBytes: number;
 }
@@ -35,7 +40,7 @@ export interface Return {
   message: string;
 }
 
-/** So long it takes until a task that is told to end has given back its memory. */
+/** The expected time for an evicted task to exit and release its memory. */
 const endingSeconds = 5;
 
 export function returnMemory(
@@ -43,7 +48,7 @@ export function returnMemory(
   { before, guests, reserveBytes }: { before?: MemoryView; guests: readonly Guest[]; reserveBytes: number },
 ): Return | undefined {
   const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Beyond what they request nothing is kept for them but the reserve.
+  // Anticipate growth only up to the tasks' requests. Beyond that, only the reserve protects them.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;
@@ -53,17 +58,17 @@ export function returnMemory(
   return {
     uid: first.uid,
     graceSeconds: now.leftBytes < reserveBytes / 2 ? 0 : endingSeconds,
-    message: `it ran on memory that other tasks reserve, and they want it back: ${left} was left on the node, and the task used ${formatMebibytes(first.memoryBytes)}`,
+    message: `the task ran on reclaimed memory, which the tasks that reserved it now need: ${left} was left on the node, and the task used ${formatMebibytes(first.memoryBytes)}`,
   };
 }
 
-/** Bytes a second. */
+/** Returns how fast the reserving tasks' memory usage is growing, in bytes per second. */
 function growthOf(now: MemoryView, before: MemoryView | undefined): number {
   const seconds = before ? (now.atMs - before.atMs) / 1000 : 0;
   return before && seconds > 0 ? Math.max(0, now.ownersBytes - before.ownersBytes) / seconds : 0;
 }
 
-/** Who has less than this part of what is lacking would end for nothing. */
+/** A task that uses less than this fraction of the shortfall is not worth evicting. */
 const worthwhile = 0.02;
 
 function ranked(guests: readonly Guest[], lackBytes: number): Guest[] {
@@ -84,17 +89,22 @@ function ranked(guests: readonly Guest[], lackBytes: number): Guest[] {
 
 export interface CpuView {
   atMs: number;
-  /** What tasks may have, less what all but the lent ones use. */
+  /** The allocatable CPU minus the usage of all tasks that do not run on reclaimed resources. */
   leftMilli: number;
-  /** What the lent ones request. */
+  /** The total CPU request of the tasks on reclaimed resources. */
   requestedMilli: number;
 }
 
-/** Less than this part of what they request is next to none. */
+/**
+ * Tasks on reclaimed resources are starved when less than this fraction of their CPU request is available.
+ */
 const starvingShare = 0.1;
 const starvingMs = 5 * 60_000;
 
-/** Since when lent tasks have had next to no cpu; undefined: they have some. */
+/**
+ * Returns the time since which tasks on reclaimed resources have been starved of CPU, or undefined if they
+ * are not starved.
+ */
 export function starvingSince(now: CpuView, since: number | undefined): number | undefined {
   return now.leftMilli < now.requestedMilli * starvingShare ? (since ?? now.atMs) : undefined;
 }
@@ -107,6 +117,6 @@ export function returnCpu(
   const [first] = ranked(guests, 0);
   if (!first) return undefined;
   const left = formatMilliCpu(Math.max(0, Math.round(now.leftMilli)));
-  const message = `it ran on cpu that other tasks reserve, and they use it: for ${starvingMs / 60_000} minutes there was next to none for it (${left} now)`;
+  const message = `the task ran on reclaimed CPU, which the tasks that reserved it are now using: almost none was available for ${starvingMs / 60_000} minutes (${left} now)`;
   return { uid: first.uid, graceSeconds: 30, message };
 }

@@ -1,10 +1,12 @@
 /**
- * Lends what tasks of the higher bands reserve and do not use:
+ * Implements overcommit: offers the resources that higher-priority tasks request but do not use to other
+ * tasks.
  *
- *   every measurement   use of owners → forecasts → what can be lent → the node's status
- *   every second        memory that is left → lent tasks that end, before an owner or the kernel has to wait
+ *   on every usage sample   usage → forecasts → reclaimable resources → node status
+ *   every second            free memory → evict tasks on reclaimed resources before memory runs out
  *
- * What it has learnt outlives the agent, in a file; without it the node lends nothing until it has learnt again.
+ * The forecasts are saved to a file and survive agent restarts. Without that file, the node offers nothing
+ * until it has new forecasts.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -33,28 +35,30 @@ import { type Forecasts, followed, nothing, type Owner, reclaimable, told } from
 import { unusedUnits } from './unit-room.ts';
 
 export interface LenderOptions {
-  /** After this time a task that uses less is expected to use half as much more than it does. */
+  /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
   halfLifeMs: number;
-  /** Ends of lent tasks, for each day that one runs. */
+  /** The target number of evictions per task-day on reclaimed resources. */
   endsPerDay: number;
-  /** What all tasks may have of the node. */
+  /** The node's allocatable CPU and memory. */
   allocatable: Amounts;
-  /** So much memory is to be left, or evictions begin. */
+  /** The amount of memory to keep free. Below it, tasks on reclaimed resources are evicted. */
   reserveBytes: number;
-  /** What all tasks together may use before the kernel ends some, and what the machine has left. */
+  /**
+   * The cgroup memory limit for all tasks together. `availableBytes` returns the machine's available memory.
+   */
   memoryBytes: number;
   availableBytes: () => Promise<number | undefined>;
   cgroups: Pick<Cgroups, 'usage'>;
-  /** Parent of the tasks' groups. */
+  /** The parent cgroup of all tasks. */
   cgroupParent: string;
   usage: Pick<UsageSampler, 'tasks'>;
   records: () => readonly TaskRecord[];
-  /** All that are bound to the node, units of reservations among them. */
+  /** Returns all tasks bound to the node, including the placeholder tasks of reservations. */
   bound?: () => readonly Task[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
-  /** Something else can be lent now. */
+  /** Called when the amount of reclaimable resources changes. */
   onChange: () => void;
-  /** Where to remember what was learnt. */
+  /** The directory in which the usage forecasts are saved. */
   directory: string;
   logger: Logger;
   clock?: Clock;
@@ -63,11 +67,14 @@ export interface LenderOptions {
 interface Learnt {
   forecasts: Forecasts;
   margin: Margin;
-  /** What the node's status says. */
+  /** The reclaimable amounts currently reported in the node's status. */
   told: Amounts;
 }
 
-/** For little swings: those that surge have the room that stays unlent. */
+/**
+ * The safety margin on each forecast, for small fluctuations. Large spikes are covered by the capacity that
+ * is withheld (margin.ts).
+ */
 const forecastMargin = 0.1;
 const watchMs = 1000;
 const saveMs = 5 * 60_000;
@@ -77,7 +84,7 @@ export class Lender {
   readonly #clock: Clock;
   readonly #watch: Loop;
   readonly #saving: Loop;
-  /** From the clock that never jumps to the times of what was learnt. */
+  /** The offset from the monotonic clock to the timeline of the saved forecasts. */
   readonly #offsetMs: number;
   #learnt: Learnt;
   #before: MemoryView | undefined;
@@ -87,14 +94,15 @@ export class Lender {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#learnt = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: nothing };
-    // Peaks fade only while somebody measures: not when the clock is set, nor while no agent runs.
+    // Resume the saved timeline, so that usage peaks decay only while the agent runs and are unaffected by
+    // clock changes.
     this.#offsetMs = this.#learnt.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
     this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
   }
 
-  /** With what an agent before this one has learnt. */
+  /** Creates an instance with the forecasts that the previous agent process saved. */
   static async open(options: LenderOptions): Promise<Lender> {
     return new Lender(options, await learntIn(options.directory));
   }
@@ -109,12 +117,12 @@ export class Lender {
     await this.#save().catch(() => {});
   }
 
-  /** For the node's status. */
+  /** The reclaimable resources to report in the node's status. */
   get reclaimable(): ResourceList {
     return quantities(this.#learnt.told);
   }
 
-  /** After a measurement. */
+  /** Updates the forecasts and the reclaimable resources. Called after each usage sample. */
   follow(): void {
     const {
       usage,
@@ -195,7 +203,10 @@ export class Lender {
     this.#end(back);
   }
 
-  /** Until the next measurement: forecasts know nothing of the surge yet, and the task's next attempt would come to the same room. */
+  /**
+   * Offers no reclaimable memory until the next usage sample. The forecasts do not reflect the spike yet, so
+   * the evicted task's replacement would otherwise be scheduled here again.
+   */
   #lendNoMemory(): void {
     const { told: before } = this.#learnt;
     if (before.memoryBytes === 0) return;
@@ -205,7 +216,7 @@ export class Lender {
 
   #end({ uid, graceSeconds, message }: Return): void {
     const { evict, endsPerDay, logger } = this.#options;
-    logger.info({ uid, message }, 'a lent task ends');
+    logger.info({ uid, message }, 'evicting a task that runs on reclaimed resources');
     this.#learnt = { ...this.#learnt, margin: afterEnd(this.#learnt.margin, endsPerDay) };
     evict(uid, { reason: 'RoomReclaimed', message }, graceSeconds);
   }
@@ -221,7 +232,10 @@ function fileIn(directory: string): string {
   return join(directory, 'lending.json');
 }
 
-/** Undefined: there is nothing, or nothing that can be read; it is learnt again. */
+/**
+ * Loads the saved state. Returns undefined if the file is missing or invalid, in which case forecasting
+ * starts over.
+ */
 async function learntIn(directory: string): Promise<Learnt | undefined> {
   try {
     const {
@@ -231,7 +245,7 @@ async function learntIn(directory: string): Promise<Learnt | undefined> {
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as Learnt;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // Agents of earlier versions did not say how many may surge.
+    // Files from earlier versions have no `surging` field.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {
@@ -243,12 +257,12 @@ function isLent({ task }: TaskRecord): boolean {
   return task.spec.lent === true;
 }
 
-/** Its requests are its own: what it does not use is still promised to it. */
+/** Returns whether the task's requests stay reserved for it even while it does not use them. */
 function isOwner({ task }: TaskRecord): boolean {
   return ownsItsRoom(task.spec);
 }
 
-/** By the names of the room they are of. */
+/** Returns the tasks' total requests by resource name. Reclaimed resources have their own names. */
 function requestsOf(records: readonly TaskRecord[]): ResourceAmounts {
   return takenRoom(records.map(({ task }) => task));
 }

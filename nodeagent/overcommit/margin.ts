@@ -1,25 +1,40 @@
 /**
- * How many owners may want all of their room back at once before a lent task has to end for it: as long as more tasks
- * end than the budget allows, more room stays unlent; with fewer, slowly less (Borg, EuroSys'15 section 5.5, had three
- * such settings to choose from). Pure.
+ * Adapts the overcommit safety margin: the share of reserving tasks that can spike to their full request at
+ * once without causing an eviction. The margin grows while evictions exceed the budget, and slowly shrinks
+ * otherwise. Borg offered three fixed settings instead (EuroSys'15, section 5.5). Pure functions.
  */
 
 export interface Margin {
-  /** Share of a node's owners, 0 to 1, whose unused room stays unlent: that of those who leave the most. */
+  /**
+   * The fraction (0 to 1) of reserving tasks whose unused resources are withheld from overcommit, starting
+   * with the tasks that have the most unused.
+   */
   surging: number;
-  /** Lent tasks that were ended, and days that lent tasks have run; both count half after a month. */
+  /**
+   * The number of evictions from reclaimed resources. `taskDays` is the total time that tasks ran on them.
+   * Both decay with a half-life of 30 days.
+   */
   ends: number;
   taskDays: number;
   atMs: number;
 }
 
 const dayMs = 24 * 3600_000;
-/** Ends are so rare within the budget that a shorter memory would not see them. */
+/**
+ * The half-life of the eviction history. Within the budget, evictions are too rare to measure over a shorter
+ * period.
+ */
 const memoryDays = 30;
-/** Services surge one by one, or some together: half of them at once is rare, and what is left is worth lending. */
+/**
+ * The initial margin. Half of all services rarely spike at once, and the other half still leaves a useful
+ * amount to reclaim.
+ */
 const first = 0.5;
 const least = 0.1;
-/** An end too many makes it so much larger; as long as there are few, it halves in so many days. */
+/**
+ * Each eviction over budget multiplies the margin by `growth`. Within the budget, the margin halves every
+ * `shrinkDays`.
+ */
 const growth = 1.25;
 const shrinkDays = 30;
 
@@ -27,7 +42,10 @@ export function newMargin(atMs: number): Margin {
   return { surging: first, ends: 0, taskDays: 0, atMs };
 }
 
-/** `budget`: ends for each day that a task runs on lent room. */
+/**
+ * Returns the margin after time has passed. `budget` is the allowed number of evictions per task-day on
+ * reclaimed resources.
+ */
 export function afterTime(
   before: Margin,
   { atMs, guests, budget }: { atMs: number; guests: number; budget: number },

@@ -1,7 +1,6 @@
 /**
- * What of a node can be lent: for each task of the higher bands what it requests, less what it is expected to use, but
- * for those that may want all of it back at once.
- * Pure.
+ * Computes a node's reclaimable resources: the sum of each higher-priority task's request minus its forecast
+ * usage. Some tasks are excluded, as a margin for simultaneous spikes. Pure functions.
  */
 import {
   type Caution,
@@ -13,21 +12,25 @@ import {
 } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Amounts } from '../stats/usage-window.ts';
 
-/** A task whose requests are its own, whatever it uses. */
+/** A task whose requests stay reserved for it, however little it uses. */
 export interface Owner {
   uid: string;
   requests: Amounts;
-  /** Absent: it has not been measured, and may need all of it. */
+  /**
+   * The task's current usage. Unset if it has not been measured, in which case it may need its full request.
+   */
   used?: Amounts;
 }
 
-/** By uid of the task. */
+/** The CPU and memory usage forecasts, keyed by task uid. */
 export type Forecasts = Readonly<Record<string, Readonly<Record<keyof Amounts, UsageForecast>>>>;
 
 export const nothing: Amounts = { cpuMilli: 0, memoryBytes: 0 };
 const parts = ['cpuMilli', 'memoryBytes'] as const;
 
-/** The forecasts after one more look at the owners; those of tasks that are gone are dropped. */
+/**
+ * Returns the forecasts updated with a new usage sample. Forecasts of tasks that no longer exist are dropped.
+ */
 export function followed(
   known: Forecasts,
   owners: readonly Owner[],
@@ -43,7 +46,10 @@ export function followed(
   return Object.fromEntries(next);
 }
 
-/** `surging`: the share of the owners that may want back at once all that they leave; their room is not lent. */
+/**
+ * Returns the reclaimable amounts. `surging` is the fraction of tasks assumed to spike to their full request
+ * at once; their unused resources are excluded.
+ */
 export function reclaimable(
   forecasts: Forecasts,
   owners: readonly Owner[],
@@ -62,16 +68,20 @@ export function reclaimable(
   return sum;
 }
 
-/** What the node's status says goes in steps of so much of the node: each is a write that all schedulers hear of. */
+/**
+ * The reported amount changes in steps of this fraction of the node, because each change is a write that
+ * every scheduler receives.
+ */
 const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };
 
-/** What to tell from now on: the same while little changes. */
+/** Returns the reclaimable amounts to report. Small changes are ignored. */
 export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amounts {
   const next = { ...before };
   for (const part of parts) {
     const step = Math.ceil((allocatable[part] * stepShare) / grains[part]) * grains[part];
-    // More is worth less than the writes while it grows little by little.
+    // Report an increase only after two steps, because a small gain is not worth a write. Report a decrease
+    // after half a step.
     const isOther = now[part] >= before[part] + 2 * step || now[part] < before[part] - step / 2;
     if (isOther) next[part] = Math.floor(now[part] / step) * step;
   }

@@ -1,10 +1,15 @@
-/** Room that units of reservations keep on the node and no task uses: it is lent until one comes. Pure. */
+/**
+ * Computes the capacity that reservations hold on the node but no task uses yet. It can be overcommitted
+ * until a task claims it. Pure functions.
+ */
 import { leftIn, unitRooms } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Amounts } from '../stats/usage-window.ts';
 
-/** `tasks`: all that are bound to the node. */
+/**
+ * Returns the unused CPU and memory of the node's reservations. `tasks` must be all tasks bound to the node.
+ */
 export function unusedUnits(tasks: readonly Task[]): Amounts {
   const unused = { cpuMilli: 0, memoryBytes: 0 };
   for (const unit of unitRooms(tasks.filter(({ status }) => !isTerminal(status.phase))).values()) {

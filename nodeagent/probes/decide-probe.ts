@@ -1,12 +1,12 @@
 /**
- * What the outcomes of probes mean for a container. Pure: one outcome and what was known in, what is known
- * now out; the worker asks and the runner acts.
+ * Computes a container's health from probe results. Pure: takes one result and the previous state, and
+ * returns the new state. The probe worker runs the probes, and the task runner acts on the outcome.
  */
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 
-/** Outcomes in a row, of one probe. */
+/** The consecutive successes and failures of one probe. */
 export interface Tally {
   successes: number;
   failures: number;
@@ -26,7 +26,7 @@ export function countOutcome(
   return { tally, verdict: tally.failures >= failureThreshold ? 'failed' : 'open' };
 }
 
-/** What probes have found out about a running container. */
+/** The started and ready state of a running container, according to its probes. */
 export interface Health {
   started: boolean;
   ready: boolean;
@@ -44,14 +44,14 @@ export function healthAfter(container: Probed, health: Health, kind: ProbeKind, 
   return verdict === 'passed' ? { started: true, ready: !container.readinessProbe } : health;
 }
 
-/** A failure of these ends the container; its restart policy says what then. */
+/** The probes whose failure kills the container. Its restart policy then applies. */
 export type DeadlyProbe = Exclude<ProbeKind, 'readiness'>;
 
 export function isDeadly(kind: ProbeKind, verdict: Verdict): kind is DeadlyProbe {
   return verdict === 'failed' && kind !== 'readiness';
 }
 
-/** The startup probe runs alone; the others wait for it. */
+/** Returns the probes to run. Liveness and readiness probes start only after the startup probe has passed. */
 export function activeProbes(container: Probed, { started }: Health): ProbeKind[] {
   if (!started) return ['startup'];
   return (['liveness', 'readiness'] as const).filter((kind) => container[`${kind}Probe`] !== undefined);

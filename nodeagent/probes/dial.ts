@@ -1,6 +1,6 @@
 /**
- * Connections to others than the task itself, for probes and hooks that name a host. They are made from the network of the task:
- * nobody reaches anything by them that the task could not ask itself.
+ * Opens connections for probes and lifecycle hooks that specify a host. They are made from the task's network
+ * namespace, so that a probe cannot reach anything that the task itself could not.
  */
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -13,19 +13,26 @@ export interface Peer {
   port: number;
 }
 
-/** `network`: path of the network namespace; absent: the node's. Throws an Error when nobody answers, or `signal` aborts. */
+/**
+ * Connects to the peer from the network namespace at path `network`, or from the node's if it is unset.
+ * Throws if the connection fails or `signal` aborts.
+ */
 export async function dial({ host, port }: Peer, signal: AbortSignal, network?: string): Promise<Duplex> {
   if (network === undefined) {
     const socket = connect({ host, port, signal });
     await once(socket, 'connect', { signal });
     return quiet(socket);
   }
-  // A resolver on the node's loopback is out of reach of the task's network.
+  // Resolve the name in the agent, because the task's network namespace cannot reach a resolver on the node's
+  // loopback.
   const address = isIP(host) ? host : (await unlessAborted(lookup(host), signal)).address;
   return dialFrom(network, { host: address, port }, signal);
 }
 
-/** A process of its own enters the network, since the agent cannot, and passes on what it gets: its descriptor 3 says when. */
+/**
+ * Returns the script of a relay process, which is needed because the agent cannot enter another network
+ * namespace. It signals a successful connection on file descriptor 3.
+ */
 const relayTo = (peer: Peer): string => `
 const socket = require('node:net').connect(${JSON.stringify({ ...peer, allowHalfOpen: true })});
 socket.once('connect', () => {
@@ -48,7 +55,7 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
     killSignal: 'SIGKILL',
   });
   const { stdin, stdout, stderr } = child;
-  // At once, because execa discards output that has no reader.
+  // Create the stream immediately, because execa discards output that has no reader.
   const stream = quiet(Duplex.from({ readable: stdout, writable: stdin }));
   let problem = '';
   stderr.on('data', (chunk: Buffer) => {
@@ -56,23 +63,26 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
   });
   const ended = child.then(({ isCanceled, cause }) => {
     if (isCanceled) throw new Error('The operation was aborted');
-    throw child.pid === undefined ? cause : new Error(problem || 'given up');
+    throw child.pid === undefined ? cause : new Error(problem || 'the connection attempt was aborted');
   });
   ended.catch(() => {});
   await Promise.race([once(child.stdio[3], 'data'), ended]);
-  // The other side need not end the connection, and the relay waits for that.
+  // Kill the relay on close. It would otherwise wait for the peer, which may never close the connection.
   stream.once('close', () => child.kill('SIGKILL'));
   return stream;
 }
 
-/** Whoever reads or writes is told by that; what breaks when nobody does any more is no failure. */
+/**
+ * Ignores the stream's error events. Active readers and writers still get the error, and errors after they
+ * finish do not matter.
+ */
 function quiet(stream: Duplex): Duplex {
   return stream.on('error', () => {});
 }
 
 function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
-    signal.addEventListener('abort', () => reject(new Error('given up')), { once: true });
+    signal.addEventListener('abort', () => reject(new Error('the DNS lookup was aborted')), { once: true });
     promise.then(resolve, reject);
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Carries out what a probe or a lifecycle hook says: a command in the container, an HTTP or gRPC request, a
- * connection. The task itself is asked, unless another host is named; of the answer 10 KB at most are read.
+ * Runs the handler of a probe or lifecycle hook: a command in the container, an HTTP or gRPC request, or a
+ * TCP connection. The target is the task unless a host is specified. At most 10 KB of the response is read.
  */
 import type { IncomingMessage } from 'node:http';
 import { request as requestHttp } from 'node:http';
@@ -17,21 +17,21 @@ import { dial, type Peer } from './dial.ts';
 
 export interface Outcome {
   good: boolean;
-  /** Why not, for people; of a good one what is odd about it. */
+  /** A human-readable reason for a failure, or a warning about a success. */
   message: string;
-  /** The node could not even ask: that says nothing about the task. */
+  /** Set if the node could not run the handler at all, so the result says nothing about the task's health. */
   isUnknown?: true;
 }
 
-/** Where a task listens: at its node's address, or at its own. */
+/** The address at which a task listens: its own or, on the host network, the node's. */
 export interface TaskPlace {
   address: string;
   hostNetwork: boolean;
-  /** Path of its own network namespace, where it has one. */
+  /** The path of the task's network namespace, if it has one. */
   network?: string | undefined;
 }
 
-/** Variables whose values stand for `$(NAME)` in commands. */
+/** Returns the variables used to expand `$(NAME)` in a container's commands. */
 export type WordsOf = (container: Container) => ReadonlyMap<string, string>;
 
 export interface HandlerTarget extends TaskPlace {
@@ -44,7 +44,7 @@ export interface HandlerTarget extends TaskPlace {
 export const maxAnswerBytes = 10 * 1024;
 const maxRedirects = 10;
 
-/** Never throws: whatever goes wrong is a bad outcome. */
+/** Runs the handler with a timeout. Never throws; any error becomes a failed outcome. */
 export async function runHandler(
   handler: Handler,
   target: HandlerTarget,
@@ -62,7 +62,7 @@ export async function runHandler(
     }
     return await attempt(handler, target, ended.signal);
   } catch (error) {
-    if (ended.signal.aborted) return { good: false, message: `no answer within ${timeoutMs / 1000} s` };
+    if (ended.signal.aborted) return { good: false, message: `timed out after ${timeoutMs / 1000} s` };
     return { good: false, message: messageOf(error) };
   } finally {
     timer.cancel();
@@ -98,12 +98,15 @@ async function askGrpc(
   return { good: status === 'SERVING', message: status === 'SERVING' ? '' : `${of} is ${status}` };
 }
 
-/** As it stands in a URL. */
+/** Formats the address for a URL, with brackets around an IPv6 address. */
 function hostOf({ address }: Pick<HandlerTarget, 'address'>): string {
   return address.includes(':') ? `[${address}]` : address;
 }
 
-/** `isOther`: a host that is named, which need not be the task itself. */
+/**
+ * Returns the host and port to connect to. `isOther` is true if the handler specifies a host, which may not
+ * be the task itself.
+ */
 function peerOf(
   { host, port }: { host?: string; port: number | string },
   target: HandlerTarget,
@@ -112,7 +115,10 @@ function peerOf(
   return { host, port: typeof port === 'number' ? port : portNumber(port, target), isOther: true };
 }
 
-/** A port of the container, by number or name, is where the task listens; any other number stands for itself. */
+/**
+ * Resolves a container port, given by name or number, to the port that the task listens on. Any other number
+ * is returned unchanged.
+ */
 function portNumber(port: number | string, { container, hostNetwork }: HandlerTarget): number {
   const own = container.ports?.find(({ name, containerPort }) => name === port || containerPort === port);
   if (own) return listeningPort(own, { hostNetwork });
@@ -126,11 +132,11 @@ async function runCommandInside(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { exitCode, output } = await runtime.run(cid, command, signal);
-  if (signal.aborted) throw new Error('given up');
+  if (signal.aborted) throw new Error('the command was aborted');
   if (exitCode === 0) return { good: true, message: '' };
   const said = output.trim();
   if (exitCode === undefined)
-    return { good: false, isUnknown: true, message: `it could not be run: ${said}` };
+    return { good: false, isUnknown: true, message: `the command could not be run: ${said}` };
   return { good: false, message: `exit code ${exitCode}${said === '' ? '' : `: ${said}`}` };
 }
 
@@ -147,7 +153,7 @@ async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSig
   const { scheme, path } = httpGet;
   const peer = peerOf(httpGet, target);
   const origin = `${scheme.toLowerCase()}://${hostOf({ address: peer.host })}:${peer.port}`;
-  // Of whatever is written as a path, only path and query count: it never leads to another host.
+  // Use only the path and query, so that a crafted `path` cannot direct the request to another host.
   const { pathname, search } = new URL(path, origin);
   let url = new URL(`${origin}${pathname}${search}`);
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
@@ -158,9 +164,9 @@ async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSig
     if (status < 200 || status >= 400) return { good: false, message: `HTTP ${status}: ${body.trim()}` };
     const next = status >= 300 && location !== undefined ? redirection(location, url) : undefined;
     if (!next) return { good: true, message: '' };
-    // Somebody else's answer says nothing about this task: being sent there is answer enough.
+    // Treat a redirect to another host as success. That host's response would say nothing about this task.
     if (next.host !== url.host)
-      return { good: true, message: `it redirects to ${next.host}, which is not asked` };
+      return { good: true, message: `the redirect to another host (${next.host}) was not followed` };
     url = next;
   }
   return { good: false, message: `more than ${maxRedirects} redirects` };
@@ -177,7 +183,10 @@ interface HttpAnswer {
   body: string;
 }
 
-/** How the connection is made: by Node itself, but for others whom only the task's network may lead to. */
+/**
+ * Returns the connection options for a request. Requests to a specified host are dialed from the task's
+ * network namespace; others connect directly.
+ */
 async function way(
   { protocol }: URL,
   peer: ReturnType<typeof peerOf>,

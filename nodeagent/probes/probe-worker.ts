@@ -1,6 +1,6 @@
 /**
- * Asks one running container how it is, again and again, and keeps what that means: one loop per probe.
- * It only finds out; what is done about it is the runner's.
+ * Runs the probes of one container, with one loop per probe, and tracks the container's health. The task
+ * runner acts on the results.
  */
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
@@ -22,14 +22,14 @@ import type { Outcome } from './handler.ts';
 
 export interface ProbeWorkerOptions {
   container: Container;
-  /** Where a previous agent left off. */
+  /** The initial health, restored from the task record after an agent restart. */
   health: Health;
   startedAtMs: number;
   attempt: (probe: Probe, signal: AbortSignal) => Promise<Outcome>;
-  /** Something is different: `health` or `fatal`. */
+  /** Called when `health` or `fatal` changes. */
   onChange: () => void;
   onFailure: (kind: ProbeKind, message: string) => void;
-  /** It passed, but not as it should, or could not be asked. */
+  /** Called when a probe passes with a warning or could not be run. */
   onWarning: (kind: ProbeKind, message: string) => void;
   clock: Clock;
   logger: Logger;
@@ -37,12 +37,12 @@ export interface ProbeWorkerOptions {
 
 export class ProbeWorker {
   health: Health;
-  /** The probe whose failure is to end the container. */
+  /** The failed liveness or startup probe that requires the container to be killed, if any. */
   fatal: { kind: DeadlyProbe; message: string } | undefined;
   readonly #options: ProbeWorkerOptions;
   readonly #loops = new Map<ProbeKind, Loop>();
   readonly #tallies = new Map<ProbeKind, Tally>();
-  /** When the container started, on the clock that nobody can set. */
+  /** The container's start time on the monotonic clock. */
   readonly #startedMs: number;
   #stopped = false;
 
@@ -63,7 +63,7 @@ export class ProbeWorker {
     await Promise.all([...this.#loops.values()].map((loop) => loop.stop()));
   }
 
-  /** Starts the loops of the probes whose time has come, and ends those whose time is over. */
+  /** Starts the loops of the probes that should now run, and stops the others. */
   #follow(): void {
     const active = this.fatal || this.#stopped ? [] : activeProbes(this.#options.container, this.health);
     for (const [kind, loop] of this.#loops) if (!active.includes(kind)) void loop.stop();
@@ -87,7 +87,7 @@ export class ProbeWorker {
     const delayMs = this.#startedMs + probe.initialDelaySeconds * 1000 - clock.monotonicMs();
     if (delayMs > 0) return delayMs;
     const { good, message, isUnknown } = await attempt(probe, signal);
-    // The loop was ended meanwhile: what it heard is of no interest any more.
+    // Discard the result if the loop was stopped while the probe ran.
     if (signal.aborted) return undefined;
     if (!good && !isUnknown) onFailure(kind, message);
     else if (message !== '') onWarning(kind, message);

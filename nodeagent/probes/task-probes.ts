@@ -1,4 +1,4 @@
-/** The probe workers of one task: one for every running container that has probes, and no other. */
+/** Manages a task's probe workers: one for each running container that has probes. */
 
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -13,7 +13,7 @@ import { ProbeWorker } from './probe-worker.ts';
 
 export interface TaskProbesOptions {
   runtime: Pick<Runtime, 'run'>;
-  /** Where the task listens. */
+  /** Returns the address and network namespace in which the task listens. */
   place: () => TaskPlace;
   wordsOf: WordsOf;
   onChange: () => void;
@@ -25,14 +25,14 @@ export interface TaskProbesOptions {
 
 export class TaskProbes {
   readonly #options: TaskProbesOptions;
-  /** By container id. */
+  /** The probe workers, keyed by container ID. */
   readonly #workers = new Map<string, ProbeWorker>();
 
   constructor(options: TaskProbesOptions) {
     this.#options = options;
   }
 
-  /** Workers for what runs; none for what has ended or is being stopped. */
+  /** Starts workers for running containers, and stops those of exited or terminating containers. */
   follow(record: TaskRecord): void {
     const probed = new Set<string>();
     for (const container of record.containers) {

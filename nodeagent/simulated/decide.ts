@@ -1,8 +1,9 @@
 /**
- * What a simulated node does with a task: nothing runs, but everybody else sees what they would see if it did. Pure.
+ * Decides what a simulated node does with a task. Nothing runs, but the task's status changes as if it did.
+ * Pure functions.
  *
- *   bound ──▶ Running ──▶ Succeeded   after as long as its command sleeps; one that does anything else takes a second
- *               └──────▶ gone         when it is told to end
+ *   bound ──▶ Running ──▶ Succeeded   after its command's `sleep` time, or one second for other commands
+ *                └──────▶ removed     when it is marked for deletion
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -12,7 +13,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 export type SimulatedStep =
   | { type: 'report'; status: Task['status'] }
   | { type: 'remove' }
-  /** `afterMs`: there will be something to do then. */
+  /** Nothing to do now. If `afterMs` is set, check the task again after that delay. */
   | { type: 'none'; afterMs?: number };
 
 export function decideSimulated(task: Task, nowMs: number): SimulatedStep {
@@ -29,7 +30,10 @@ export function decideSimulated(task: Task, nowMs: number): SimulatedStep {
 
 const unitSeconds: Readonly<Record<string, number>> = { '': 1, s: 1, m: 60, h: 3600, d: 86_400 };
 
-/** A service's containers are started again whenever they end: to others it runs on. */
+/**
+ * Returns how long the task runs. A task with restartPolicy Always never finishes, because its containers
+ * would be restarted.
+ */
 function lifeMs({ restartPolicy, containers }: Task['spec']): number {
   if (restartPolicy === 'Always') return Number.POSITIVE_INFINITY;
   const lives = containers.map(({ command = [], args = [] }) => {

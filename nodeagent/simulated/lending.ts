@@ -1,4 +1,7 @@
-/** What simulated nodes lend: nothing runs there, so production is taken to use a third of what it requests, and never more. */
+/**
+ * Overcommit on simulated nodes. Nothing runs there, so production tasks are assumed to use a constant third
+ * of their requests.
+ */
 
 import { forecastOf, usualCaution } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -17,7 +20,7 @@ import { type Amounts, quantities } from '../stats/usage-window.ts';
 
 const usedShare = 1 / 3;
 
-/** `tasks`: all that are bound to the node. */
+/** Returns a simulated node's reclaimable resources. `tasks` must be all tasks bound to the node. */
 export function simulatedLoan({ status }: Pick<Node, 'status'>, tasks: readonly Task[]): ResourceList {
   const live = tasks.filter((task) => !isTerminal(task.status.phase));
   const owners = live
@@ -51,7 +54,7 @@ function amountsOf({ cpu = 0, memory = 0 }: Readonly<Record<string, number>>): A
 export const simulatedLending: ControllerDefinition = controller(Node)
   .index(Task, nodeIndex, nodesOf)
   .watches(Task, nodesOf)
-  // Of tasks that come together, a node is told once.
+  // Batch task changes, so that a burst causes only one update per node.
   .options({ name: 'simulated-lending', concurrency: 8, gatherMs: 1000 })
   .reconcile(async (node, { cache, client }) => {
     const { name, labels } = node.metadata;

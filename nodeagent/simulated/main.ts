@@ -1,4 +1,4 @@
-/** The process behind simulated nodes. */
+/** The entry point of the process that acts as the agent for all simulated nodes. */
 import { Command } from 'commander';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
@@ -11,8 +11,11 @@ import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
 const component = 'gantry-simulated-nodes';
 
 const flags = new Command(component)
-  .description('Stands in for the agents of all simulated nodes.')
-  .requiredOption('--kubeconfig <file>', 'where the API server is, and the identity to use (required)')
+  .description('Acts as the node agent for all simulated nodes.')
+  .requiredOption(
+    '--kubeconfig <file>',
+    "kubeconfig file with the API server's address and the credentials to use (required)",
+  )
   .parse()
   .opts<{ kubeconfig: string }>();
 

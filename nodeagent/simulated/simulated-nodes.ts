@@ -1,5 +1,6 @@
 /**
- * Nodes that are only objects: `gantry up --sim 1000`. Who schedules, and who looks, has as many machines as they like.
+ * Simulated nodes (`gantry up --sim 1000`) exist only as API objects. They let users try scheduling and tools
+ * on a cluster of any size.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { simulatedLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -14,7 +15,7 @@ import { type ControllerDefinition, controller } from '../../client/controller.t
 import { taints as readTaints } from '../flag-values.ts';
 import { decideSimulated } from './decide.ts';
 
-/** Many nodes: one that renewed its lease as often as a real one would keep the API server busy. */
+/** A long lease, because many nodes renewing at the normal rate would keep the API server busy. */
 const leaseDurationSeconds = 300;
 const racksPerZone = 10;
 const writesAtOnce = 100;
@@ -22,13 +23,13 @@ const writesAtOnce = 100;
 const resource = Node as Resource<KubeObject>;
 const capacity = { cpu: '32', memory: '128Gi', pods: '250', 'ephemeral-storage': '1Ti' };
 const conditions = [{ type: 'Ready', status: 'True' }];
-/** What the agent of such a node would report. */
+/** Returns the status patch that the agent of a ready node would send. */
 const readyStatus = (resources: ResourceList): Patch => ({
   type: 'merge',
   body: { status: { capacity: resources, allocatable: resources, conditions } },
 });
 
-/** The node with this number, from 1, before its status is known. */
+/** Returns the Node, without a status, for the given 1-based number. */
 function simulatedNode(number: number): Draft<Node> & { metadata: { name: string } } {
   const name = `sim-${number}`;
   const zone = `z${number % 3}`;
@@ -45,7 +46,10 @@ function simulatedNode(number: number): Draft<Node> & { metadata: { name: string
   };
 }
 
-/** Those of the first `count` that are not there yet, and what a call that was cut off has left to do. */
+/**
+ * Creates any of the first `count` simulated nodes that are missing, and sets the status of nodes that an
+ * interrupted call left without one.
+ */
 export async function createSimulatedNodes(client: Client, count: number): Promise<void> {
   const { items } = await client.list(Node, { labelSelector: simulatedLabel });
   const known = new Set(items.map(({ metadata }) => metadata.name));
@@ -64,7 +68,7 @@ function firstReport({ metadata: { name } }: { metadata: { name: string } }): Wr
   return { verb: 'patch', resource, key: { name }, patch: readyStatus(capacity), subresource: 'status' };
 }
 
-/** One that a node pool has fetched. Repeatable. */
+/** Creates a simulated node that a node pool has provisioned. Idempotent. */
 export async function createSimulatedMachine(
   client: Client,
   { machine: name, resources, labels, taints }: SimulatedMachine,
@@ -83,7 +87,7 @@ interface SimulatedMachine {
   machine: string;
   resources: ResourceList;
   labels: Record<string, string>;
-  /** As in `--taints`. */
+  /** The node's taints, in the syntax of the agent's `--taints` flag. */
   taints: readonly string[];
 }
 
@@ -92,10 +96,10 @@ async function write(client: Client, writes: readonly Write[]): Promise<void> {
     await client.transact(writes.slice(from, from + writesAtOnce));
 }
 
-/** Does for their tasks what agents would. */
+/** The controller that updates and deletes the tasks on simulated nodes, as a node agent would. */
 export const simulatedTasks: ControllerDefinition = controller(Task)
   .index(Task, nodeIndex, nodesOf)
-  // A task may be seen before its node is.
+  // Requeue a node's tasks when the node appears, because a task may be observed first.
   .watches(
     Node,
     ({ metadata }, { cache }) => cache(Task).by(nodeIndex, metadata.name).map(keyOf),
@@ -121,7 +125,10 @@ export const simulatedTasks: ControllerDefinition = controller(Task)
     return undefined;
   });
 
-/** Keeps them from being taken for lost, and brings back those that were. */
+/**
+ * The controller that renews the leases of simulated nodes, and marks them ready again if they were declared
+ * unreachable.
+ */
 export const simulatedHeartbeats: ControllerDefinition = controller(Node)
   .options({ name: 'simulated-heartbeats', concurrency: 8 })
   .when(({ type, object }) => type !== 'updated' || isTakenForLost(object))

@@ -81,7 +81,7 @@ describe('runHandler', () => {
     expect(seen).toEqual(['/here', '/good']);
     expect(await get('/there')).toEqual({
       good: true,
-      message: 'it redirects to 192.0.2.1, which is not asked',
+      message: 'the redirect to another host (192.0.2.1) was not followed',
     });
     expect(await get('/round')).toEqual({ good: false, message: 'more than 10 redirects' });
   });
@@ -96,7 +96,7 @@ describe('runHandler', () => {
     const httpGet = { path: '/hangs', port, scheme: 'HTTP' } as const;
     expect(await run({ httpGet }, { timeoutMs: 300 })).toEqual({
       good: false,
-      message: 'no answer within 0.3 s',
+      message: 'timed out after 0.3 s',
     });
   });
 
@@ -138,7 +138,11 @@ describe('runHandler', () => {
   it('does not blame a task for a command that its node could not run', async () => {
     const output = 'connect ENOENT /run/containerd.sock';
     const outcome = await run({ exec: { command: ['true'] } }, { run: () => undefined, output });
-    expect(outcome).toEqual({ good: false, isUnknown: true, message: `it could not be run: ${output}` });
+    expect(outcome).toEqual({
+      good: false,
+      isUnknown: true,
+      message: `the command could not be run: ${output}`,
+    });
   });
 
   describe('by gRPC', () => {
@@ -193,7 +197,7 @@ describe('runHandler', () => {
       const { good, message } = await run({ grpc: { port: grpcPort, service: 'hangs' } }, { timeoutMs: 300 });
       expect({ good, message }).toEqual({
         good: false,
-        message: expect.stringContaining('no answer within 0.3 s'),
+        message: expect.stringContaining('timed out after 0.3 s'),
       });
     });
 

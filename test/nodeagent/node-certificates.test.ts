@@ -50,7 +50,7 @@ it("another node's certificate is refused in a line that names both", async () =
   const config = await loadConfigFile(join(directory, 'node.kubeconfig'));
   expect(refuseOthersCertificate(config, 'w3')).toBeUndefined();
   expect(reasonOf(() => refuseOthersCertificate(config, 'worker3')).message).toBe(
-    '--name worker3: the certificate in the kubeconfig is for system:node:w3',
+    '--name worker3 does not match the certificate in the kubeconfig, which is for system:node:w3',
   );
 });
 

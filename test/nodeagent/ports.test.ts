@@ -19,7 +19,7 @@ const refusal = async (hostIP?: string): Promise<string | undefined> => {
 };
 
 test('a port that another process has is refused on its address and on all, not on others', async () => {
-  const isTaken = `port ${port}/TCP is taken on node n1 by another process`;
+  const isTaken = `port ${port}/TCP is already in use by another process on node n1`;
   expect(await refusal('127.0.0.1')).toBe(isTaken);
   expect(await refusal('0.0.0.0')).toBe(isTaken);
   expect(await refusal('127.0.0.2')).toBeUndefined();

@@ -33,7 +33,7 @@ const stepsOf = (record: TaskRecord): string[] =>
     step.do === 'clean' ? 'clean' : `${step.do} ${step.container.name}`,
   );
 
-const networks = { check: async () => 'its namespace is gone', giveUp: async () => {} };
+const networks = { check: async () => 'the network namespace no longer exists', giveUp: async () => {} };
 
 describe.each([
   ['a reboot', { bootId: 'second' }],
