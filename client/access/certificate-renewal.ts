@@ -1,6 +1,7 @@
 /**
- * Renews the certificate of a program or machine before it ends: it asks as itself, and replaces the files. Whoever uses them
- * reads them anew. A certificate that has ended cannot ask for the next one.
+ * Renews a client or serving certificate before it expires, and replaces its files, which their users reload.
+ * The renewal request is authenticated with the current certificate, so an expired certificate cannot be
+ * renewed.
  */
 import { readFile } from 'node:fs/promises';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
@@ -15,18 +16,18 @@ import { requestCertificate, type WantedCertificate } from './requested-certific
 export interface Renewal {
   files: IdentityFiles;
   wanted: WantedCertificate;
-  /** As who has the certificate. */
+  /** A client that is authenticated as the holder of the certificate. */
   client: Pick<Client, 'create' | 'get'>;
   clock: Clock;
   logger: Logger;
 }
 
-/** Somebody else may replace the files too. */
+/** The longest time between checks of the files, which another process may also replace. */
 const longestPauseMs = 60_000;
 const shortestPauseMs = 5_000;
 const hourMs = 3_600_000;
 
-/** The caller starts and stops it. */
+/** Returns the renewal loop. The caller must start and stop it. */
 export function renewCertificate({ files, wanted, client, clock, logger }: Renewal): Loop {
   const subject = wanted.commonName;
   return new Loop({
@@ -45,7 +46,8 @@ export function renewCertificate({ files, wanted, client, clock, logger }: Renew
       } catch (error) {
         if (signal.aborted) return undefined;
         logger.warn({ subject, problem: messageOf(error) }, 'the certificate could not be renewed');
-        // The less time is left, the more often: requests that nobody answers stay for a day.
+        // Retry more often as expiry approaches, but not constantly: each unapproved request is stored for a
+        // day.
         const leftMs = Math.abs(validity.untilMs - clock.now());
         return Math.min(hourMs, Math.max(shortestPauseMs, leftMs / 20));
       }

@@ -14,7 +14,10 @@ export interface ClientNodeConfig {
   exportConfig(): string;
 }
 
-/** The configuration of the current context. Throws ApiError BadRequest if there is none or it is not usable. */
+/**
+ * Returns the configuration of the current context. Throws ApiError BadRequest if there is no usable current
+ * context.
+ */
 export function fromClientNodeConfig(config: ClientNodeConfig): ClusterConfig {
   // client-node exports some unset fields as null.
   const file: Kubeconfig = JSON.parse(config.exportConfig(), (_key, value) => value ?? undefined);

@@ -1,42 +1,58 @@
 /**
- * How to reach one cluster and as whom: what a kubeconfig context comes down to. This folder has all that leads to
- * it (kubeconfig files, a task's own account) and from it to a connection (`connector.ts`).
+ * The address and credentials of one cluster, as resolved from a kubeconfig context. This folder loads that
+ * configuration (from kubeconfig files or a task's service account) and turns it into a connection
+ * (`connector.ts`).
  */
 import type { LoginProgram } from './login-program.ts';
 
 export interface ClusterConfig {
-  /** `https://host:port[/prefix]`. */
+  /** The URL of the API server: `https://host:port[/prefix]`. */
   server: string;
-  /** All API servers of the cluster, as last known: when one does not answer, another is asked. Absent: there is only `server`. */
+  /**
+   * The last known URLs of all API servers. The client fails over between them. If unset, only `server` is
+   * used.
+   */
   servers?: readonly string[];
-  /** The kubeconfig where these stand, and what it calls the cluster. */
+  /** The kubeconfig file that stores `servers`, and the name of the cluster entry in that file. */
   serversFile?: { path: string; cluster: string };
-  /** PEM. Absent: the system's authorities. */
+  /** The PEM-encoded CA certificates. Defaults to the system's CAs. */
   ca?: string;
-  /** Where `ca` is, if it is in a file: a rotation of the CA replaces it there. */
+  /** The file that `ca` was read from. The client reloads it, because CA rotation replaces its contents. */
   caFile?: string;
   /** Do not verify the server's certificate. */
   insecureSkipTlsVerify?: boolean;
-  /** The name the server's certificate must have, when it is not the host of `server`. */
+  /** The name to verify in the server's certificate. Defaults to the host of `server`. */
   tlsServerName?: string;
-  /** Who we are: a client certificate with its key (PEM), or a bearer token. */
+  /**
+   * The PEM-encoded client certificate. The client authenticates with it and `clientKey`, or with a bearer
+   * token.
+   */
   clientCertificate?: string;
   clientKey?: string;
-  /** Where these two are, if they are in files: they may be renewed there. */
+  /**
+   * The files that the client certificate and key were read from. The client reloads them to pick up
+   * renewals.
+   */
   certificateFiles?: { certificate: string; key: string };
   token?: string;
-  /** Has the token, and may be renewed; `token` is for when it cannot be read. */
+  /**
+   * A file that contains the bearer token, reloaded periodically. `token` is the fallback if the file cannot
+   * be read.
+   */
   tokenFile?: string;
-  /** Basic authentication, for a proxy that stands before the server. */
+  /** The user name for basic authentication, for a proxy in front of the API server. */
   username?: string;
   password?: string;
-  /** Gives a token or a certificate whenever one is needed. */
+  /** An exec credential plugin that provides a token or client certificate on demand. */
   login?: LoginProgram;
-  /** Act as somebody else, with that user's rights; the server must allow it. */
+  /**
+   * The user to impersonate. Requests get that user's permissions, if the API server allows the
+   * impersonation.
+   */
   impersonate?: Impersonation;
-  /** `http://`, `https://` or `socks5://`: all requests go through it. */
+  /** The proxy for all requests: an `http://`, `https://` or `socks5://` URL. */
   proxyUrl?: string;
-  /** Namespace of commands that name none. */
+  /** The default namespace for commands that do not specify one. */
   namespace: string;
   /** Name of the kubeconfig context this came from. */
   context?: string;

@@ -1,6 +1,6 @@
 /**
- * From a cluster's configuration to the options of a request: through which proxy, with which certificates, as whom.
- * Every request is opened with them, streams and those to nodes too.
+ * Turns a cluster configuration into connection options: proxy, TLS certificates and credentials. All
+ * requests use these options, including streams and requests to nodes.
  */
 import { readFile } from 'node:fs/promises';
 import type { Agent as HttpAgent } from 'node:http';
@@ -13,11 +13,14 @@ import { messageOf } from '../../lib/errors.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 
-/** For node:https and for WebSockets alike. */
+/** Connection options accepted by both node:https and WebSockets. */
 export interface ConnectOptions {
   agent: HttpAgent;
   headers: Headers;
-  /** Made once: given as PEM, it would be parsed for each connection and be part of each request's pool key. */
+  /**
+   * Created once and reused. PEM options would be parsed for each connection and become part of each
+   * request's pool key.
+   */
   secureContext: SecureContext;
   rejectUnauthorized: boolean;
   servername?: string;
@@ -29,14 +32,14 @@ export class Connector {
   readonly #credentials: Credentials;
   readonly #clock: Clock;
   #certificate: string | undefined;
-  /** As last read from `caFile`, and when to read it again, on the monotonic clock. */
+  /** The CA bundle last read from `caFile`, and the monotonic time at which to reload it. */
   #ca: string | undefined;
   #caUntilMs: number;
-  /** The connections that this certificate may use. */
+  /** The connection pool for the current client certificate. */
   #agent: Promise<HttpAgent>;
   #secureContext: SecureContext;
 
-  /** Throws ApiError BadRequest for certificates that are none, and for an unknown kind of proxy. */
+  /** Throws ApiError BadRequest if a certificate is invalid or the proxy scheme is unsupported. */
   constructor(config: ClusterConfig, clock: Clock, pooling: AgentOptions = {}) {
     this.#config = config;
     this.#pooling = pooling;
@@ -49,7 +52,10 @@ export class Connector {
     this.#agent = agentOf(config, pooling);
   }
 
-  /** Throws ApiError Unauthorized when a credential is needed and not to be had. */
+  /**
+   * Returns the options for the next request. Throws ApiError Unauthorized if the credentials cannot be
+   * obtained.
+   */
   async options(): Promise<ConnectOptions> {
     const { caFile } = this.#config;
     const isDue = caFile !== undefined && this.#clock.monotonicMs() >= this.#caUntilMs;
@@ -68,7 +74,7 @@ export class Connector {
     };
   }
 
-  /** The server answered 401. */
+  /** Reports that the server responded with 401, so that the credentials are refreshed. */
   refused(): void {
     this.#credentials.refused();
   }
@@ -77,14 +83,14 @@ export class Connector {
     void this.#agent.then((agent) => agent.destroy());
   }
 
-  /** Undefined while the file is missing or empty. */
+  /** Reads the CA bundle. Returns undefined if the file is missing or contains no certificates. */
   async #readCa(file: string): Promise<string | undefined> {
     this.#caUntilMs = this.#clock.monotonicMs() + rereadMs;
     const text = await readFile(file, 'utf8').catch(() => '');
     return certificatesIn(text).length > 0 ? text : undefined;
   }
 
-  /** What is under way goes on with the certificate it began with. */
+  /** Switches to a new client certificate or CA. Requests in flight keep their existing connections. */
   #change(credential: Credential, ca: string | undefined): void {
     this.#secureContext = secureContextOf({ ca }, credential);
     this.#ca = ca;
@@ -109,13 +115,13 @@ function secureContextOf(
     });
   } catch (error) {
     const why = messageOf(error);
-    throw new ApiError('BadRequest', `the certificates of this cluster's configuration are unusable: ${why}`);
+    throw new ApiError('BadRequest', `invalid certificate or key in the cluster configuration: ${why}`);
   }
 }
 
 function agentOf({ proxyUrl }: ClusterConfig, pooling: AgentOptions): Promise<HttpAgent> {
   if (proxyUrl === undefined) return Promise.resolve(new Agent(pooling));
-  // As Go's programs do, the proxy is asked for the server's address too.
+  // Let the SOCKS proxy resolve the server's host name (socks5h), as Go programs do.
   const proxy = proxyUrl.replace(/^socks5:/i, 'socks5h:');
   const protocol = URL.canParse(proxy) ? new URL(proxy).protocol : '';
   if (protocol === 'socks5h:')

@@ -11,7 +11,10 @@ export async function readCredentialsRecord(
   return (await client.get(ConfigMap, credentialsRecord, { signal }).catch(undefinedIfNotFound))?.data ?? {};
 }
 
-/** Sets these entries in one write, and removes those that are null. All others stay. */
+/**
+ * Sets the given entries in a single write and deletes the entries whose value is null. Other entries are
+ * unchanged.
+ */
 export async function writeCredentialsRecord(
   client: Pick<Client, 'create' | 'patch'>,
   entries: Readonly<Record<string, object | null>>,

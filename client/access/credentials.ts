@@ -1,6 +1,6 @@
 /**
- * Who we are to a cluster, as each request says it. What is kept elsewhere (a token's file, a login program) is asked
- * again when it may have changed.
+ * Provides the credentials for each request to a cluster. Credentials from an external source (a token file
+ * or an exec credential plugin) are reloaded when they may have changed.
  */
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -14,19 +14,21 @@ export type Headers = Record<string, string | readonly string[]>;
 
 export interface Credential {
   headers: Headers;
-  /** PEM. */
+  /** The PEM-encoded client certificate. */
   clientCertificate?: string;
   clientKey?: string;
 }
 
 type Identity = Omit<ClusterConfig, 'server' | 'namespace'>;
 
-/** How long a file is believed: whoever wrote it renews it. */
+/** How long a token read from a file is cached. Another process rotates the file. */
 const fileAgeMs = 60_000;
 
 const known = new WeakMap<Identity, Credentials>();
 
-/** One for each configuration, however many connections are made with it: nobody has to log in twice. */
+/**
+ * Returns the credentials shared by all connections that use `config`, so that the user logs in only once.
+ */
 export function credentialsOf(config: Identity, clock: Clock): Credentials {
   const credentials = known.get(config) ?? new Credentials(config, clock);
   known.set(config, credentials);
@@ -37,9 +39,9 @@ export class Credentials {
   readonly #config: Identity;
   readonly #clock: Clock;
   #known: Credential | undefined;
-  /** On the monotonic clock. */
+  /** The monotonic time at which the cached credential expires. */
   #untilMs = 0;
-  /** Callers at the same time share one login. */
+  /** The refresh in progress, shared by concurrent callers. */
   #asked: Promise<Credential> | undefined;
 
   constructor(config: Identity, clock: Clock) {
@@ -47,7 +49,10 @@ export class Credentials {
     this.#clock = clock;
   }
 
-  /** Throws ApiError Unauthorized when there is none to be had. */
+  /**
+   * Returns the cached credential, or refreshes it. Throws ApiError Unauthorized if no credential can be
+   * obtained.
+   */
   async current(): Promise<Credential> {
     if (this.#known && this.#clock.monotonicMs() < this.#untilMs) return this.#known;
     this.#asked ??= this.#ask().finally(() => {
@@ -56,7 +61,10 @@ export class Credentials {
     return this.#asked;
   }
 
-  /** The server did not take it: the next request comes with a new one, where one can be had. */
+  /**
+   * Invalidates the cached credential after the server rejected it, if it comes from a file or plugin that
+   * can supply a new one.
+   */
   refused(): void {
     const { login, certificateFiles, tokenFile } = this.#config;
     if (login || certificateFiles || tokenFile) this.#untilMs = 0;
@@ -84,7 +92,10 @@ export class Credentials {
     return this.#known;
   }
 
-  /** The one in the files; the one known, while these are gone or only one of them is renewed. */
+  /**
+   * Reads the client certificate and key from their files. Returns the previous pair if a file is missing or
+   * the two do not match, as happens halfway through a renewal.
+   */
   async #certificate(): Promise<Pick<Credential, 'clientCertificate' | 'clientKey'>> {
     const { certificateFiles: files } = this.#config;
     const known = this.#known ?? this.#config;
@@ -106,10 +117,10 @@ export class Credentials {
       if (token !== '') return token;
     } catch (error) {
       if (!this.#config.token)
-        throw new ApiError('Unauthorized', `the token cannot be read: ${path}`, {}, error);
+        throw new ApiError('Unauthorized', `cannot read token file ${path}`, {}, error);
     }
     if (this.#config.token) return this.#config.token;
-    throw new ApiError('Unauthorized', `the token's file is empty: ${path}`);
+    throw new ApiError('Unauthorized', `token file ${path} is empty`);
   }
 }
 
@@ -124,7 +135,7 @@ function headersOf({ user, uid, groups = [], extra = {} }: Impersonation): Heade
   };
 }
 
-/** As client-go does: what a header's name may not have is escaped, and so is the escape. */
+/** Percent-encodes `%` and the characters that are not allowed in a header name, as client-go does. */
 function headerName(key: string): string {
   return key.toLowerCase().replace(/[^!#$&'*+.^_`|~\w-]/g, encodeURIComponent);
 }

@@ -1,9 +1,15 @@
-/** A lock beside a file, as kubectl has it for kubeconfigs: whoever makes `<file>.lock` may write the file. */
+/**
+ * File locking compatible with kubectl's kubeconfig lock: the process that creates `<file>.lock` may write
+ * the file.
+ */
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 
-/** Throws ApiError Timeout when another program keeps the lock for 5 s, or died with it. */
+/**
+ * Runs `act` while holding the lock. Throws ApiError Timeout if the lock is not free within 5 s, which
+ * includes a stale lock left by a crashed process.
+ */
 export async function withFileLock<T>(
   file: string,
   act: () => Promise<T>,
@@ -30,6 +36,6 @@ async function take(path: string, clock: Clock): Promise<void> {
   }
   throw new ApiError(
     'Timeout',
-    `another program is changing the file; if none is, remove its left-over lock ${path}`,
+    `the file is locked by another process; if no other process is changing it, remove the stale lock ${path}`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The first contact of a machine with the cluster that it is to join. The server is asked who its authority is, and shown
- * nothing; the join token says whether that is true. Everything after it goes over verified connections.
+ * Cluster discovery for a joining machine. The machine fetches the cluster's CA without sending credentials,
+ * and verifies it against the hash in the join token. All later requests use verified TLS connections.
  */
 
 import { isIPv6 } from 'node:net';
@@ -14,24 +14,28 @@ import type { ClusterConfig } from './cluster-config.ts';
 
 const usualPort = 6443;
 
-/** `10.0.0.10`, `api.example.com:7443`, `fd00::1`, or a whole URL. Throws ApiError BadRequest. */
+/**
+ * Converts an address (`10.0.0.10`, `api.example.com:7443`, `fd00::1` or a full URL) to an https URL with a
+ * port. Throws ApiError BadRequest if the address is invalid.
+ */
 export function serverUrlOf(text: string): string {
   const url = text.includes('://') ? text : `https://${isIPv6(text) ? `[${text}]` : text}`;
   const { protocol, hostname, port, pathname } = URL.canParse(url) ? new URL(url) : ({} as Partial<URL>);
   if (protocol !== 'https:' || !hostname)
     throw new ApiError(
       'BadRequest',
-      `${JSON.stringify(text)} is no address of a server: want HOST, HOST:PORT or an https URL`,
+      `${JSON.stringify(text)} is not a valid server address: expected HOST, HOST:PORT or an https URL`,
     );
   const path = pathname === '/' ? '' : (pathname ?? '');
-  // A URL says nothing of 443, for which it then stands.
+  // The URL parser drops port 443, and a full URL without a port means 443.
   const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(usualPort));
   return `https://${hostname}:${given}${path}`;
 }
 
 /**
- * How to reach the cluster as who has the token. Throws ApiError: Forbidden when the server is of another cluster than the
- * token, ServiceUnavailable when it cannot be reached, Unauthorized when the cluster takes the token no more.
+ * Returns a cluster configuration that authenticates with the join token. Throws ApiError Forbidden if the
+ * server's CA does not match the token, ServiceUnavailable if the server is unreachable, and Unauthorized if
+ * the token is no longer valid.
  */
 export async function firstContact(server: string, token: JoinToken): Promise<ClusterConfig> {
   const place = { server: serverUrlOf(server), namespace: defaultNamespace };
@@ -40,13 +44,14 @@ export async function firstContact(server: string, token: JoinToken): Promise<Cl
   if (ca === undefined)
     throw new ApiError(
       'Forbidden',
-      `${place.server} is not of the cluster that the join token is for: its authority has another key`,
+      `${place.server} does not belong to the cluster that issued the join token: its CA does not match the hash in the token`,
     );
-  // Whoever stood between could have added an authority to the true one.
+  // Fetch the CA bundle again over a verified connection: a man in the middle could have appended a CA to the
+  // first response.
   return { ...place, ca: await authorityAt({ ...place, ca }), token: `${token.id}.${token.secret}` };
 }
 
-/** PEM of the CAs that the server publishes. */
+/** Returns the PEM-encoded CA certificates that the server publishes. */
 export async function authorityAt(config: ClusterConfig): Promise<string> {
   const client = connect(config);
   try {
@@ -56,7 +61,7 @@ export async function authorityAt(config: ClusterConfig): Promise<string> {
     if (error instanceof ApiError && !hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden')) throw error;
     throw new ApiError(
       'NotFound',
-      `${config.server} does not tell who its authority is (ConfigMap ${publicNamespace}/${clusterInfo}): it must be a Gantry API server with --advertise-address`,
+      `${config.server} does not publish its CA certificate (ConfigMap ${publicNamespace}/${clusterInfo}): it must be a Gantry API server with --advertise-address`,
       {},
       error,
     );

@@ -1,19 +1,20 @@
 /**
- * A certificate and its key in files, replaced while programs read them and machines lose power. Two files cannot be replaced
- * at once, so both names lead to one that has both: every program takes of it what it looks for.
+ * Replaces a certificate and its key on disk, safely against concurrent readers and power loss. Two files
+ * cannot be replaced atomically, so both are stored in the certificate file and the key path is a symlink to
+ * it. Each reader picks the PEM block that it needs.
  */
 import { randomBytes } from 'node:crypto';
 import { lstat, readFile, rename, symlink } from 'node:fs/promises';
 import { dirname, relative } from 'node:path';
 import { replaceFile } from './shared-file.ts';
 
-/** Paths. */
+/** The paths of a certificate file and its key file. */
 export interface IdentityFiles {
   certificate: string;
   key: string;
 }
 
-/** At every moment, what is in the files belongs together. */
+/** Replaces the certificate and key atomically, so that the files always contain a matching pair. */
 export async function replaceIdentity(
   { certificate, key }: IdentityFiles,
   { certPem, keyPem }: { certPem: string; keyPem: string },

@@ -1,9 +1,12 @@
-/** How a task reaches the API server of its own cluster: by the variables and the token its node gives it. */
+/**
+ * In-cluster configuration: a task connects to its own cluster with the environment variables and service
+ * account token that the node agent provides.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterConfig } from './cluster-config.ts';
 
-/** Where the files of its service account are. */
+/** The directory in which the service account's token, CA and namespace are mounted. */
 const accountDirectory = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 export interface InClusterOptions {
@@ -11,7 +14,10 @@ export interface InClusterOptions {
   directory?: string;
 }
 
-/** Undefined when this is no task, or one without a service account. */
+/**
+ * Returns the configuration of the cluster that this process runs in, or undefined outside a task or without
+ * a service account.
+ */
 export async function inClusterConfig({
   env = process.env,
   directory = accountDirectory,

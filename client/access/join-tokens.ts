@@ -1,4 +1,7 @@
-/** Makes the tokens that machines join a cluster with, as who may approve what they open. */
+/**
+ * Creates the tokens that machines use to join a cluster. The caller needs permission to approve the
+ * certificates that a token gives access to.
+ */
 import { bootstrapSecretOf, serversGroup, type TokenTerms } from '../../api/kinds/access/bootstrap-secret.ts';
 import { authorityIn, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
@@ -7,13 +10,16 @@ import { createBootstrapToken, joinTokenOf } from '../../api/meta/certificates/j
 import type { Client } from '../client.ts';
 
 export interface JoinTerms extends Omit<TokenTerms, 'groups'> {
-  /** Machines that come with it become servers too. */
+  /** Whether machines that join with the token also become control plane servers. */
   isForServers?: boolean;
-  /** PEM of the cluster's authority; default: as the cluster tells it. */
+  /** The cluster's PEM-encoded CA certificate. Defaults to the CA that the cluster publishes. */
   authority?: string;
 }
 
-/** `<id>.<secret>.<hash>`: to be shown to nobody but who is to use it. Throws ApiError NotFound when the authority is not known. */
+/**
+ * Creates a join token and returns it as `<id>.<secret>.<hash>`. Keep the token secret. Throws ApiError
+ * NotFound if the cluster's CA is unknown.
+ */
 export async function createJoinToken(
   client: Pick<Client, 'create' | 'get'>,
   { isForServers = false, authority, ...terms }: JoinTerms = {},
@@ -33,7 +39,7 @@ async function toldAuthority(client: Pick<Client, 'get'>): Promise<string> {
     if (error instanceof ApiError && !hasReason(error, 'NotFound')) throw error;
     throw new ApiError(
       'NotFound',
-      `the cluster does not tell machines who its authority is (ConfigMap ${publicNamespace}/${clusterInfo}): start the API server with --advertise-address`,
+      `the cluster does not publish its CA certificate (ConfigMap ${publicNamespace}/${clusterInfo}): start the API server with --advertise-address`,
       {},
       error,
     );

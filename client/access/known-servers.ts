@@ -1,14 +1,17 @@
 /**
- * The API servers of one cluster: which there are, and which of them is asked. Each answer brings the news when these
- * have changed, and the kubeconfig they came from is kept up to date, so that it leads to the cluster also when none of
- * the servers it began with is left.
+ * Tracks the API servers of a cluster and which of them receives requests. A response header reports changes
+ * to the list. The list is saved to the kubeconfig, so the file keeps working after all the original servers
+ * have been replaced.
  */
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 const known = new WeakMap<ClusterConfig, KnownServers>();
 
-/** One for each configuration, however many connections are made with it: nobody has to find out twice. */
+/**
+ * Returns the server list shared by all connections that use `config`, so that a failover is discovered only
+ * once.
+ */
 export function knownServers(config: ClusterConfig): KnownServers {
   const servers = known.get(config) ?? new KnownServers(config);
   known.set(config, servers);
@@ -17,7 +20,10 @@ export function knownServers(config: ClusterConfig): KnownServers {
 
 export class KnownServers {
   readonly #config: ClusterConfig;
-  /** As the cluster tells them; the configured one may be a name or a load balancer in front of them. */
+  /**
+   * The server URLs that the cluster reports. The configured URL may instead be a DNS name or a load balancer
+   * in front of them.
+   */
   #told: readonly string[];
   #current: string;
 
@@ -27,24 +33,24 @@ export class KnownServers {
     this.#current = config.server;
   }
 
-  /** Each once, the one to be asked first. */
+  /** Returns the distinct server URLs in the order to try them, starting with the current server. */
   inOrder(): string[] {
     const all = this.#all();
     const at = Math.max(all.indexOf(this.#current), 0);
     return [...all.slice(at), ...all.slice(0, at)];
   }
 
-  /** It does not answer: the next is asked from now on. */
+  /** Fails over to the next server if `server`, which is unreachable, is the current one. */
   leave(server: string): void {
     if (server === this.#current) this.#current = this.inOrder()[1] ?? server;
   }
 
-  /** For `serversHeader`. */
+  /** The known server URLs, formatted as the value of `serversHeader`. */
   get text(): string {
     return this.#told.join(' ');
   }
 
-  /** `text`: what the answer had in `serversHeader`. */
+  /** Updates the server list, and the kubeconfig, from the value of `serversHeader` in a response. */
   async learn(text: string | readonly string[] | undefined): Promise<void> {
     if (typeof text !== 'string' || text === this.text) return;
     const told = text.split(' ').filter(isHttpsUrl);

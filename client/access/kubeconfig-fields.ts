@@ -1,6 +1,6 @@
-/** What stands in a kubeconfig file. */
+/** The types of a kubeconfig file. */
 
-/** Of a cluster: the URLs of all its API servers, kept up to date by those who use them. */
+/** The cluster extension that lists the URLs of all API servers. Clients keep it up to date. */
 export const serversExtension = 'gantry.dev/servers';
 
 export interface KubeconfigCluster {
@@ -10,7 +10,7 @@ export interface KubeconfigCluster {
   'insecure-skip-tls-verify'?: boolean;
   'tls-server-name'?: string;
   'proxy-url'?: string;
-  /** Nothing is ever compressed. */
+  /** Has no effect, because the client never uses compression. */
   'disable-compression'?: boolean;
   extensions?: Extension[];
 }

@@ -1,8 +1,9 @@
 /**
- * Changes kubeconfig files: writes one of our own, puts a context into the user's and takes it out again.
+ * Edits kubeconfig files: writes Gantry's own files, and adds contexts to or removes them from the user's
+ * file.
  *
- * Invariant: a file of the user changes atomically and only in the entries we name; everything else,
- * comments too, stays as it was. A file that does not parse is never written to.
+ * Invariant: the user's file is replaced atomically and only the named entries change. Everything else is
+ * preserved, including comments. A file that does not parse is never written.
  */
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -21,10 +22,14 @@ import { changeFile, replaceFile } from './shared-file.ts';
 type Yaml = typeof import('yaml');
 type Entries = YAMLSeq<YAMLMap>;
 
-/** Our mark on a context: what was current before it, so that its removal can restore that. */
+/**
+ * The context extension that records the previous current context, so that `removeContext` can restore it.
+ */
 const extensionName = 'gantry.dev';
 
-/** A kubeconfig with one context, its cluster and its user, all called `name`; certificates inline. */
+/**
+ * Returns a kubeconfig with one context, cluster and user, all named `name`, with the certificates embedded.
+ */
 export function kubeconfigOf(name: string, config: ClusterConfig): Kubeconfig {
   const cluster = {
     server: config.server,
@@ -48,12 +53,18 @@ export function kubeconfigOf(name: string, config: ClusterConfig): Kubeconfig {
   };
 }
 
-/** Writes a kubeconfig of our own (JSON, which is YAML too and parses faster), readable by the owner only. */
+/**
+ * Writes a kubeconfig file that only its owner can read. The format is JSON, which is valid YAML and parses
+ * faster.
+ */
 export async function writeKubeconfig(path: string, kubeconfig: Kubeconfig): Promise<void> {
   await replaceFile(path, `${JSON.stringify(kubeconfig, null, 2)}\n`, 0o600);
 }
 
-/** Puts context, cluster and user `name` into the file, which need not exist, and makes the context current. */
+/**
+ * Adds or replaces the context, cluster and user named `name`, and makes the context current. Creates the
+ * file if needed.
+ */
 export async function mergeContext(path: string, name: string, config: ClusterConfig): Promise<void> {
   const ours = kubeconfigOf(name, config);
   await editKubeconfig(path, (document, yaml) => {
@@ -72,8 +83,9 @@ export async function mergeContext(path: string, name: string, config: ClusterCo
 }
 
 /**
- * Replaces the CA and the client certificate of what `mergeContext` wrote for the same server and user. The current context and
- * all other entries stay. Returns whether the file has such entries.
+ * Updates the CA and client certificate in the entries that `mergeContext` wrote for the same server and
+ * user. The current context and all other entries are unchanged. Returns whether the file has matching
+ * entries.
  */
 export async function refreshCredentials(path: string, config: ClusterConfig): Promise<boolean> {
   const { server, clientCertificate = '' } = config;
@@ -98,7 +110,10 @@ export async function refreshCredentials(path: string, config: ClusterConfig): P
   return isThere;
 }
 
-/** Takes context, cluster and user `name` out; if it was current, what was current before it is again. */
+/**
+ * Removes the context, cluster and user named `name`. If the context was current, restores the previous
+ * current context.
+ */
 export async function removeContext(path: string, name: string): Promise<void> {
   await editKubeconfig(path, (document, yaml) => {
     const previous = previousOf(document, yaml, name);
@@ -113,7 +128,10 @@ export async function removeContext(path: string, name: string): Promise<void> {
   });
 }
 
-/** Makes `user` the one of the context, under a name of its own: other contexts keep theirs. False: no such context there. */
+/**
+ * Stores `user` in a separate entry and points the context at it, so other contexts are unaffected. Returns
+ * false if the context does not exist.
+ */
 export async function putContextUser(path: string, context: string, user: KubeconfigUser): Promise<boolean> {
   let isThere = false;
   await editKubeconfig(path, (document, yaml) => {
@@ -128,7 +146,7 @@ export async function putContextUser(path: string, context: string, user: Kubeco
   return isThere;
 }
 
-/** Runs `change` on the parsed file; writes when it says that something changed. */
+/** Calls `change` with the parsed file, and writes the file back if `change` returns true. */
 export async function editKubeconfig(
   path: string,
   change: (document: Document, yaml: Yaml) => boolean,
@@ -147,15 +165,19 @@ function parse(text: string, path: string, yaml: Yaml): Document {
     return new yaml.Document({ apiVersion: 'v1', kind: 'Config', clusters: [], users: [], contexts: [] });
   const document = yaml.parseDocument(text);
   const broken =
-    document.errors[0]?.message ?? (yaml.isMap(document.contents) ? undefined : 'it is no mapping');
+    document.errors[0]?.message ??
+    (yaml.isMap(document.contents) ? undefined : 'the document is not a mapping');
   if (broken) {
     const why = broken.split('\n')[0];
-    throw new ApiError('BadRequest', `kubeconfig ${path} does not parse and was left as it is: ${why}`);
+    throw new ApiError('BadRequest', `cannot parse kubeconfig ${path}, so it was not modified: ${why}`);
   }
   return document as Document;
 }
 
-/** Programs take what begins with `{` for JSON, which a changed document is no more. */
+/**
+ * Switches the document to block style. Some tools parse any file that begins with `{` as JSON, and the
+ * edited document is no longer valid JSON.
+ */
 function writeAsBlocks(document: Document, yaml: Yaml): void {
   yaml.visit(document, {
     Collection: (_key, node) => void (node.flow = false),
@@ -195,7 +217,10 @@ function previousOf(document: Document, yaml: Yaml, name: string): string {
   return (mark as { previousContext?: string } | undefined)?.previousContext ?? '';
 }
 
-/** Keys of elliptic curves as SEC 1: Java's clients read no others of them. */
+/**
+ * Converts an elliptic-curve key to SEC 1, the only EC key format that Java clients read. Other keys are
+ * unchanged.
+ */
 function widelyRead(keyPem: string): string {
   if (!keyPem.includes('-----BEGIN PRIVATE KEY-----')) return keyPem;
   const key = createPrivateKey(keyPem);

@@ -1,8 +1,8 @@
-/** Where kubeconfig files are looked for, as kubectl does: $KUBECONFIG's list, or the user's own file. */
+/** Locates kubeconfig files as kubectl does: the paths in $KUBECONFIG, or else ~/.kube/config. */
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** Never empty; changes are written to the first. */
+/** Returns the kubeconfig paths, always at least one. Changes are written to the first path. */
 export function kubeconfigPaths(
   env: Readonly<Record<string, string | undefined>> = process.env,
 ): [string, ...string[]] {

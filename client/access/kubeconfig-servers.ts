@@ -1,4 +1,4 @@
-/** Keeps the list of a cluster's API servers in its kubeconfig, for the next program that reads it, and for kubectl. */
+/** Saves the list of a cluster's API servers to its kubeconfig, for later Gantry clients and for kubectl. */
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { type Kubeconfig, type KubeconfigCluster, serversExtension } from './kubeconfig-fields.ts';
@@ -7,11 +7,14 @@ import { changeFile } from './shared-file.ts';
 
 export interface ServersFile {
   path: string;
-  /** As the file calls it. */
+  /** The name of the cluster entry in the file. */
   cluster: string;
 }
 
-/** Never fails: a file that is read-only, or being changed by somebody else, is left as it is. */
+/**
+ * Saves the new server list on a best-effort basis. Never throws; a read-only or locked file is left
+ * unchanged.
+ */
 export async function rememberServers(
   { path, cluster: name }: ServersFile,
   before: readonly string[],
@@ -31,7 +34,7 @@ export async function rememberServers(
     });
     if (!isJson) await rememberInYaml(path, name, (cluster) => withServers(cluster, before, now));
   } catch {
-    // Whoever reads it has the servers it was written with.
+    // Best effort: readers of the file keep using the old server list.
   }
 }
 
@@ -51,8 +54,8 @@ function rememberInYaml(
 }
 
 /**
- * `server`, which is all that kubectl knows, changes when it was one of the cluster's own and is none any more: a name or a
- * load balancer in front of them stays.
+ * Returns the updated cluster fields. `server`, the only URL that kubectl reads, is replaced only if it
+ * pointed at an API server that has been removed. A DNS name or load balancer address is preserved.
  */
 function withServers(
   { server = '', extensions = [] }: KubeconfigCluster,

@@ -1,14 +1,17 @@
-/** A kubeconfig's user: from its fields to who we are. What cannot be honoured is refused, so that nobody acts as more than was meant. */
+/**
+ * Converts a kubeconfig user entry to credentials. Unsupported settings are rejected rather than ignored, so
+ * that a client never runs with more permissions than intended.
+ */
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import type { KubeconfigCluster, KubeconfigExec, KubeconfigUser } from './kubeconfig-fields.ts';
 import { type LoginProgram, loginVersions } from './login-program.ts';
 
-/** What a login program may be told of the cluster. */
+/** The cluster information that can be passed to an exec credential plugin. */
 export type KnownCluster = KubeconfigCluster & Pick<ClusterConfig, 'ca'>;
 
-/** Throws ApiError BadRequest, which names the user's field. */
+/** Returns the credentials of a kubeconfig user. Throws ApiError BadRequest, naming the invalid field. */
 export function identityOf(
   user: KubeconfigUser,
   name: string,
@@ -21,10 +24,9 @@ export function identityOf(
   const clientCertificate = material(user['client-certificate-data'], certificate);
   const clientKey = material(user['client-key-data'], key);
   if ((clientCertificate === undefined) !== (clientKey === undefined))
-    throw refuse('a client certificate and its key must come together');
+    throw refuse('a client certificate and its key must be specified together');
   const { token, tokenFile, username, password, exec } = user;
-  if ((token || tokenFile) && username)
-    throw refuse('it has both a token and a username: only one can be sent');
+  if ((token || tokenFile) && username) throw refuse('both a token and a username are set; specify only one');
   if (!token && tokenFile) readReferenced(tokenFile);
   const impersonate = impersonationOf(user, refuse);
   return {
@@ -41,7 +43,7 @@ export function identityOf(
   };
 }
 
-/** How to reach the server and verify its certificate. */
+/** Returns the TLS and proxy settings of a kubeconfig cluster entry. */
 export function trustOf(cluster: KubeconfigCluster): Partial<ClusterConfig> {
   const ca = material(cluster['certificate-authority-data'], cluster['certificate-authority']);
   const caFile = cluster['certificate-authority-data'] ? undefined : cluster['certificate-authority'];
@@ -63,11 +65,14 @@ function impersonationOf(
   if (as)
     return { user: as, ...(uid ? { uid } : {}), ...(groups ? { groups } : {}), ...(extra ? { extra } : {}) };
   if (uid || groups?.length || Object.keys(extra ?? {}).length > 0)
-    throw refuse('as-uid, as-groups and as-user-extra need a user in "as"');
+    throw refuse('as-uid, as-groups and as-user-extra require "as" to be set');
   return undefined;
 }
 
-/** A program that says nothing of questions may ask them, as before there was a word for it. */
+/**
+ * Validates a user's `exec` section. `interactiveMode` defaults to IfAvailable, the behavior from before that
+ * field existed.
+ */
 function loginProgramOf(
   { apiVersion = '', command, args, env, interactiveMode = 'IfAvailable', ...exec }: KubeconfigExec,
   cluster: KnownCluster,
@@ -111,7 +116,9 @@ function toldCluster({ ca, extensions, ...cluster }: KnownCluster): Record<strin
   };
 }
 
-/** PEM text, from base64 in the file or from the file it names. Data wins, as in kubectl. */
+/**
+ * Returns PEM text from the base64 `data` or from the file at `path`. `data` takes precedence, as in kubectl.
+ */
 export function material(data: string | undefined, path: string | undefined): string | undefined {
   if (data) return Buffer.from(data, 'base64').toString();
   return path ? readReferenced(path) : undefined;
@@ -121,6 +128,6 @@ function readReferenced(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    throw new ApiError('BadRequest', `kubeconfig names a file that cannot be read: ${path}`, {}, error);
+    throw new ApiError('BadRequest', `cannot read a file referenced by the kubeconfig: ${path}`, {}, error);
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Reads kubeconfig files and picks one context: server, authority and identity of one cluster.
+ * Reads kubeconfig files and resolves a context to the server, CA and credentials of one cluster.
  *
- * Several files are merged as kubectl merges them: the first to name a cluster, user, context or current
- * context wins. Relative paths in a file are relative to that file. JSON is read without loading the
- * YAML parser, which a short-lived process would feel.
+ * Multiple files are merged as in kubectl: the first file to define a cluster, user, context or current
+ * context wins. Relative paths are resolved against the file that contains them. JSON files are read without
+ * loading the YAML parser, to keep startup fast.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -24,7 +24,10 @@ import { identityOf, trustOf } from './kubeconfig-user.ts';
 
 export type { Kubeconfig };
 
-/** The configuration of `context`, or of the current one; where there is none, a task's own cluster. `paths`: by default kubectl's. */
+/**
+ * Returns the configuration of `context`, or of the current context. If neither is set, falls back to the
+ * in-cluster configuration. `paths` defaults to the files that kubectl reads.
+ */
 export async function loadClusterConfig(
   paths: readonly string[] = kubeconfigPaths(),
   context?: string,
@@ -34,15 +37,19 @@ export async function loadClusterConfig(
   return (isChosen ? undefined : await inClusterConfig()) ?? selectContext(kubeconfig, context);
 }
 
-/** That of one file, for a program that is told to use it. Throws ApiError BadRequest when it is not there. */
+/**
+ * Loads the configuration from one explicitly specified kubeconfig. Throws ApiError BadRequest if the file
+ * does not exist.
+ */
 export function loadConfigFile(path: string): Promise<ClusterConfig> {
-  if (!existsSync(path)) throw new ApiError('BadRequest', `${path} is not there`);
+  if (!existsSync(path)) throw new ApiError('BadRequest', `${path} does not exist`);
   return loadClusterConfig([path]);
 }
 
 /**
- * Reads and merges the files that exist. All embedded: file references are replaced by their contents
- * only when selected, but made absolute here. Throws BadRequest for a file that is no kubeconfig.
+ * Reads and merges kubeconfig files, skipping missing ones. Paths of referenced files are made absolute; the
+ * files are read only when a context is selected. Throws ApiError BadRequest if a file is not a valid
+ * kubeconfig.
  */
 export async function readKubeconfig(paths: readonly string[]): Promise<Kubeconfig> {
   const merged: Kubeconfig = { apiVersion: 'v1', kind: 'Config', clusters: [], users: [], contexts: [] };
@@ -57,7 +64,10 @@ export async function readKubeconfig(paths: readonly string[]): Promise<Kubeconf
   return merged;
 }
 
-/** Throws NotFound when there is no such context, BadRequest when what it names is missing or unusable. */
+/**
+ * Resolves a context, by default the current one. Throws ApiError NotFound if the context does not exist, and
+ * BadRequest if its cluster or user is missing or invalid.
+ */
 export async function selectContext(kubeconfig: Kubeconfig, wanted?: string): Promise<ClusterConfig> {
   const name = wanted ?? kubeconfig['current-context'];
   if (!name) {
@@ -80,15 +90,17 @@ export async function selectContext(kubeconfig: Kubeconfig, wanted?: string): Pr
   return { server: cluster.server, namespace, context: name, ...servers, ...trust, ...identity };
 }
 
-/** Says which contexts there are instead. */
+/** Returns the NotFound error for an unknown context, with a suggestion or the list of available contexts. */
 export function unknownContext({ contexts }: Kubeconfig, wanted: string): ApiError {
   const names = contexts.map(({ name }) => name);
   const guess = didYouMean(wanted, names);
-  const hint = guess ? `did you mean "${guess}"?` : `it has ${names.slice(0, 10).join(', ') || 'none'}`;
+  const hint = guess
+    ? `did you mean "${guess}"?`
+    : `available contexts: ${names.slice(0, 10).join(', ') || 'none'}`;
   return new ApiError('NotFound', `kubeconfig has no context "${wanted}"; ${hint}`);
 }
 
-/** Which file a cluster came from: they are merged. */
+/** Maps each cluster entry of a merged kubeconfig to the file that defined it. */
 const fileOf = new WeakMap<KubeconfigCluster, string>();
 
 function serversOf(
@@ -139,10 +151,10 @@ async function parse(text: string, path: string): Promise<unknown> {
 
 const lists = { clusters: 'cluster', users: 'user', contexts: 'context' } as const;
 
-/** Checks as much as is needed so that nothing later trips over the shape. */
+/** Validates the structure of a parsed kubeconfig, just enough for later code to rely on its type. */
 function checked(file: unknown, path: string): Kubeconfig {
   const bad = (what: string): ApiError => new ApiError('BadRequest', `kubeconfig ${path}: ${what}`);
-  if (!isJsonObject(file)) throw bad('it must be a mapping with clusters, users and contexts');
+  if (!isJsonObject(file)) throw bad('the document must be a mapping with clusters, users and contexts');
   if (file['kind'] !== undefined && file['kind'] !== 'Config') throw bad(`kind must be Config`);
   for (const [list, part] of Object.entries(lists)) {
     const entries = (file[list] ??= []);
@@ -166,7 +178,7 @@ function withAbsolutePaths(file: Kubeconfig, directory: string): Kubeconfig {
   for (const { cluster } of file.clusters) absolute(cluster, ['certificate-authority']);
   for (const { user } of file.users) {
     absolute(user, ['client-certificate', 'client-key', 'tokenFile']);
-    // A name alone is looked for on the PATH.
+    // A command without a slash is looked up in PATH.
     if (user.exec?.command?.includes('/')) absolute(user.exec, ['command']);
   }
   return file;

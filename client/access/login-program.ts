@@ -1,6 +1,6 @@
 /**
- * Login programs of kubeconfigs (`exec`): one is run whenever a credential is needed, and prints a token or a
- * certificate. The messages are those of client.authentication.k8s.io.
+ * Exec credential plugins (`exec` in a kubeconfig): programs that print a token or client certificate when
+ * the client needs one. The protocol is client.authentication.k8s.io.
  */
 import { isatty } from 'node:tty';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -9,34 +9,38 @@ import { messageOf } from '../../lib/errors.ts';
 export const loginVersions = ['client.authentication.k8s.io/v1', 'client.authentication.k8s.io/v1beta1'];
 
 export interface LoginProgram {
-  /** One of `loginVersions`. */
+  /** The ExecCredential API version; one of `loginVersions`. */
   apiVersion: string;
   command: string;
   args: readonly string[];
-  /** Beside those of this process. */
+  /** Environment variables to add to those of this process. */
   env: Readonly<Record<string, string>>;
-  /** Whether it may ask questions at the terminal. */
+  /** Whether the plugin may prompt the user on the terminal. */
   interactive: 'Never' | 'IfAvailable' | 'Always';
-  /** Told when there is no such program. */
+  /** The message to show if the plugin is not installed. */
   installHint?: string;
-  /** The cluster, for programs that want to know it. */
+  /** The cluster information passed to plugins that set `provideClusterInfo`. */
   cluster?: Readonly<Record<string, unknown>>;
 }
 
 export interface Login {
   token?: string;
-  /** PEM. */
+  /** The PEM-encoded client certificate. */
   clientCertificate?: string;
   clientKey?: string;
-  /** Wall clock; absent: until the server refuses it. */
+  /** The expiry time in Unix milliseconds. If unset, the credential is used until the server rejects it. */
   expiresMs?: number;
 }
 
-/** Throws ApiError Unauthorized when the program is not there, fails, or prints anything else. */
+/**
+ * Runs the plugin and returns its credential. Throws ApiError Unauthorized if the plugin is missing, fails or
+ * prints invalid output.
+ */
 export async function logIn(program: LoginProgram): Promise<Login> {
   const { apiVersion, command, args, env, cluster } = program;
   const isTerminal = isatty(0);
-  if (program.interactive === 'Always' && !isTerminal) throw failed(program, 'it needs a terminal to ask at');
+  if (program.interactive === 'Always' && !isTerminal)
+    throw failed(program, 'interactiveMode is Always, but standard input is not a terminal');
   const interactive = isTerminal && program.interactive !== 'Never';
   const spec = { interactive, ...(cluster ? { cluster } : {}) };
   const request = JSON.stringify({ apiVersion, kind: 'ExecCredential', spec });
@@ -51,7 +55,8 @@ export async function logIn(program: LoginProgram): Promise<Login> {
     stderr: 'inherit',
     reject: false,
   });
-  if (ended.code === 'ENOENT') throw failed(program, `it is not installed. ${program.installHint ?? ''}`);
+  if (ended.code === 'ENOENT')
+    throw failed(program, `the command is not installed. ${program.installHint ?? ''}`);
   if (isFailed) throw failed(program, ended.shortMessage ?? `exit code ${ended.exitCode}`);
   return loginOf(program, stdout);
 }
@@ -61,14 +66,16 @@ function loginOf(program: LoginProgram, text: string): Login {
   if (kind !== 'ExecCredential' || apiVersion !== program.apiVersion)
     throw failed(
       program,
-      `it printed a ${kind} of ${apiVersion}, not an ExecCredential of ${program.apiVersion}`,
+      `the output is a ${kind} of ${apiVersion}, not an ExecCredential of ${program.apiVersion}`,
     );
   const { token, clientCertificateData, clientKeyData, expirationTimestamp } = status ?? {};
-  if (!token && !clientCertificateData) throw failed(program, 'it gave neither a token nor a certificate');
+  if (!token && !clientCertificateData)
+    throw failed(program, 'the output contains neither a token nor a certificate');
   if (!clientCertificateData !== !clientKeyData)
-    throw failed(program, 'a client certificate and its key must come together');
+    throw failed(program, 'a client certificate and its key must be returned together');
   const expiresMs = expirationTimestamp ? Date.parse(expirationTimestamp) : undefined;
-  if (Number.isNaN(expiresMs)) throw failed(program, `${expirationTimestamp} is no time`);
+  if (Number.isNaN(expiresMs))
+    throw failed(program, `expirationTimestamp ${expirationTimestamp} is not a valid time`);
   return {
     ...(token ? { token } : {}),
     ...(clientCertificateData ? { clientCertificate: clientCertificateData } : {}),
@@ -89,11 +96,11 @@ function parsed(program: LoginProgram, text: string): ExecCredential {
   try {
     return (JSON.parse(text) as ExecCredential | null) ?? {};
   } catch (error) {
-    // What it printed may be a secret.
-    throw failed(program, `what it printed is not JSON: ${messageOf(error).replace(/"[^"]*"/g, '…')}`);
+    // Redact quoted text from the parse error, because the output may contain a secret.
+    throw failed(program, `the output is not JSON: ${messageOf(error).replace(/"[^"]*"/g, '…')}`);
   }
 }
 
 function failed({ command }: LoginProgram, why: string): ApiError {
-  return new ApiError('Unauthorized', `the kubeconfig's login program ${command}: ${why.trim()}`);
+  return new ApiError('Unauthorized', `exec credential plugin ${command}: ${why.trim()}`);
 }

@@ -1,6 +1,7 @@
 /**
- * The authorities that this machine trusts: Node has a list of its own and does not look at the system's, which is where
- * operators put theirs (update-ca-certificates), and where curl, Go's programs and container tools look.
+ * Loads the CAs that this machine trusts. Node.js uses its own bundled list and ignores the system trust
+ * store, where operators install their CAs (update-ca-certificates) and which curl, Go programs and container
+ * tools use.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +9,7 @@ import { rootCertificates } from 'node:tls';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Where distributions keep them in one file; the first that is there counts. */
+/** The CA bundle paths of common Linux distributions. The first existing file is used. */
 const usualFiles = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
@@ -18,7 +19,10 @@ const usualFiles = [
 ];
 const certificate = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 
-/** Node's list and the system's, as PEM; `SSL_CERT_FILE` and `SSL_CERT_DIR` say where the latter is, as for OpenSSL. */
+/**
+ * Returns the bundled CAs of Node.js and the system's CAs, PEM-encoded. `SSL_CERT_FILE` and `SSL_CERT_DIR`
+ * locate the system's CAs, as in OpenSSL.
+ */
 export function machineCertificates(env: Environment = process.env): string[] {
   const own = [env['SSL_CERT_FILE'] || usualFiles.find(isFile), env['NODE_EXTRA_CA_CERTS']];
   const directories = env['SSL_CERT_DIR']?.split(':') ?? [];
@@ -51,7 +55,7 @@ function isFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 }
 
-/** Bundles break their lines in different places. */
+/** Strips whitespace so that duplicates compare equal, because CA bundles wrap lines differently. */
 function bare(pem: string): string {
   return pem.replace(/\s+/g, '');
 }

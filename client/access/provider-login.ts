@@ -1,6 +1,6 @@
 /**
- * How a person gets tokens from an OpenID Connect provider: in a browser, which brings the answer back to this machine
- * (authorization code with PKCE), or on another device with a short code. The protocol is openid-client's.
+ * Obtains user tokens from an OpenID Connect provider, using either the authorization code flow with PKCE and
+ * a loopback redirect, or the device code flow. openid-client implements the protocol.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -14,42 +14,44 @@ type Discovered = [typeof import('openid-client'), Configuration];
 export interface Provider {
   url: string;
   clientId: string;
-  /** PEM; absent: a public authority. */
+  /** The provider's PEM-encoded CA certificate. If unset, public CAs are trusted. */
   certificateAuthority?: string;
 }
 
 export interface Tokens {
   idToken: string;
-  /** Absent where the provider gives none: then people log in again each time. */
+  /**
+   * Unset if the provider issues no refresh token. The user must then log in again when the ID token expires.
+   */
   refreshToken?: string;
 }
 
 export interface LoginOptions {
   signal: AbortSignal;
-  /** Where there is no browser. */
+  /** Whether to use the device code flow, for machines without a browser. */
   device: boolean;
-  /** Tells the person what to do. */
+  /** Shows login instructions to the user. */
   tell(text: string): void;
 }
 
-/** Asked for where the provider knows them. */
+/** The OAuth scopes to request, if the provider supports them. */
 const scopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
 const patienceMs = 10 * 60_000;
 
-/** Those that the cluster trusts; anybody may ask. */
+/** Returns the OpenID Connect providers that the cluster trusts. Requires no authentication. */
 export async function providersOf(client: Client): Promise<Provider[]> {
   return ((await client.raw('/login-providers')) as { providers: Provider[] }).providers;
 }
 
-/** Whoever begins a login keeps these until the person comes back. */
+/** The values that the caller of `beginLogin` must store until the provider redirects the user back. */
 export type LoginSecrets = Record<'verifier' | 'state' | 'nonce', string>;
 
 export interface BegunLogin extends LoginSecrets {
-  /** Where she logs in. */
+  /** The URL of the provider's login page. */
   address: string;
 }
 
-/** Throws ApiError Unauthorized when the provider refuses, or nobody logs in. */
+/** Runs an interactive login. Throws ApiError Unauthorized if the provider rejects it or it times out. */
 export async function logInWith(provider: Provider, options: LoginOptions): Promise<Tokens> {
   return explained(provider, async () => {
     const log = options.device ? logInByCode : logInByBrowser;
@@ -57,19 +59,25 @@ export async function logInWith(provider: Provider, options: LoginOptions): Prom
   });
 }
 
-/** For a browser that is to come back to a page of ours. Throws ApiError Unauthorized. */
+/** Starts a browser login that redirects to `redirectUri`. Throws ApiError Unauthorized on failure. */
 export function beginLogin(provider: Provider, redirectUri: string): Promise<BegunLogin> {
   return explained(provider, async () => begin(await configurationOf(provider), redirectUri));
 }
 
-/** `answer`: where the provider has sent the browser. Throws ApiError Unauthorized. */
+/**
+ * Completes a browser login, given the URL that the provider redirected to. Throws ApiError Unauthorized on
+ * failure.
+ */
 export function finishLogin(provider: Provider, begun: LoginSecrets, answer: URL): Promise<Tokens> {
   return explained(provider, async () =>
     tokensOf(await finish(await configurationOf(provider), begun, answer)),
   );
 }
 
-/** Throws ApiError Unauthorized when the provider takes the token no more. */
+/**
+ * Exchanges a refresh token for new tokens. Throws ApiError Unauthorized if the provider rejects the refresh
+ * token.
+ */
 export function renewTokens(provider: Provider, refreshToken: string): Promise<Tokens> {
   return explained(provider, async () => {
     const [library, config] = await configurationOf(provider);
@@ -104,7 +112,7 @@ async function begin([library, config]: Discovered, redirectUri: string): Promis
     redirect_uri: redirectUri,
     code_challenge: await library.calculatePKCECodeChallenge(verifier),
     code_challenge_method: 'S256',
-    // Some give a lasting token only to who was asked.
+    // Some providers issue a refresh token only after prompting the user for consent.
     ...(scope.includes('offline_access') ? { prompt: 'consent' } : {}),
   }).href;
   return { address, verifier, state, nonce };
@@ -129,7 +137,7 @@ const logInByBrowser: Flow = async (provider, { signal, tell }) => {
   const loopback = await listenForAnswer(signal);
   try {
     const begun = await begin(provider, loopback.address);
-    tell(`Log in at this address, which a browser on this machine can open:\n\n  ${begun.address}\n\n`);
+    tell(`To log in, open this URL in a browser on this machine:\n\n  ${begun.address}\n\n`);
     return await finish(provider, begun, await loopback.answer);
   } finally {
     loopback.close();
@@ -138,7 +146,10 @@ const logInByBrowser: Flow = async (provider, { signal, tell }) => {
 
 const logInByCode: Flow = async ([library, config], { signal, tell }) => {
   if (!config.serverMetadata().device_authorization_endpoint)
-    throw new ApiError('Unauthorized', 'it gives no codes for devices: log in without --device');
+    throw new ApiError(
+      'Unauthorized',
+      'the provider does not support the device code flow; log in without --device',
+    );
   const asked = await library.initiateDeviceAuthorization(config, { scope: scopeOf(config) });
   tell(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
   return library.pollDeviceAuthorizationGrant(config, asked, undefined, { signal });
@@ -146,12 +157,12 @@ const logInByCode: Flow = async ([library, config], { signal, tell }) => {
 
 interface Loopback {
   address: string;
-  /** With what the provider says in its query. */
+  /** Resolves to the redirect URL, whose query contains the provider's response. */
   answer: Promise<URL>;
   close(): void;
 }
 
-/** On an address that only this machine reaches, and any free port (RFC 8252). */
+/** Listens for the provider's redirect on a free loopback port (RFC 8252). */
 async function listenForAnswer(signal: AbortSignal): Promise<Loopback> {
   const server = createServer();
   await new Promise<void>((resolve, reject) => {
@@ -161,7 +172,9 @@ async function listenForAnswer(signal: AbortSignal): Promise<Loopback> {
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`;
   const ended = AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]);
   const answer = new Promise<URL>((resolve, reject) => {
-    ended.addEventListener('abort', () => reject(new ApiError('Unauthorized', 'nobody has logged in')));
+    ended.addEventListener('abort', () =>
+      reject(new ApiError('Unauthorized', 'the login timed out or was canceled')),
+    );
     server.on('request', ({ url = '/' }, response) => {
       const asked = new URL(url, address);
       const isAnswer = asked.pathname === '/callback';
@@ -175,7 +188,7 @@ async function listenForAnswer(signal: AbortSignal): Promise<Loopback> {
 }
 
 function tokensOf({ id_token: idToken, refresh_token: refreshToken }: TokenEndpointResponse): Tokens {
-  if (!idToken) throw new ApiError('Unauthorized', 'it gave no ID token');
+  if (!idToken) throw new ApiError('Unauthorized', 'the provider returned no ID token');
   return { idToken, ...(refreshToken ? { refreshToken } : {}) };
 }
 
@@ -186,6 +199,6 @@ async function explained<T>({ url }: Provider, act: () => Promise<T>): Promise<T
     const { error_description: said, message } = error as Error & { error_description?: string };
     const { cause } = error as Error;
     const why = said ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
-    throw new ApiError('Unauthorized', `no login with ${url}: ${why}`, {}, error);
+    throw new ApiError('Unauthorized', `login with ${url} failed: ${why}`, {}, error);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Certificates that the cluster's own authorities sign for who asks: the key is made here and never leaves. The request waits
- * for who approves it: the controllers by themselves for machines of the cluster, people for everybody else.
+ * Requests certificates from the cluster's CAs with a CertificateSigningRequest. The private key is generated
+ * locally and never sent. Controllers approve requests from the cluster's machines automatically; other
+ * requests need manual approval.
  */
 import { webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -14,19 +15,19 @@ import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../client.ts';
 
 export interface WantedCertificate {
-  /** `kubernetes.io/kube-apiserver-client-kubelet` */
+  /** The signer name, such as `kubernetes.io/kube-apiserver-client-kubelet`. */
   signer: string;
   commonName: string;
   organizations?: readonly string[];
   /** Subject alternative names: IP addresses and host names, told apart by their form. */
   hosts?: readonly string[];
-  /** `digital signature`, `client auth`, … */
+  /** The key usages, such as `digital signature` and `client auth`. */
   usages: readonly string[];
-  /** For so long at most; default: as long as the signer gives. */
+  /** The maximum lifetime of the certificate. Defaults to the signer's lifetime. */
   seconds?: number;
 }
 
-/** Those of a node agent: to the API server, and as a server itself. */
+/** Returns the specifications of a node agent's client certificate and serving certificate. */
 export function nodeCertificates(name: string, address: string) {
   const whose = { commonName: `${nodeUserPrefix}${name}`, organizations: ['system:nodes'] };
   const { nodeClient, nodeServer } = kubernetesSigners;
@@ -41,7 +42,10 @@ export function nodeCertificates(name: string, address: string) {
   } satisfies Record<string, WantedCertificate>;
 }
 
-/** By which the server of that name signs for the cluster, or for its store. */
+/**
+ * Returns the specification of the intermediate CA with which the named server signs certificates for the
+ * cluster or for etcd (`store`).
+ */
 export function serverAuthority(name: string, of: 'cluster' | 'store' = 'cluster'): WantedCertificate {
   const usages = ['cert sign'];
   return of === 'cluster'
@@ -50,15 +54,20 @@ export function serverAuthority(name: string, of: 'cluster' | 'store' = 'cluster
 }
 
 export interface RequestOptions {
-  /** Called once the request is there: whoever may, approves it. */
+  /**
+   * Called after the CertificateSigningRequest is created, so that a caller with permission can approve it.
+   */
   onAsked?: (request: SigningRequest) => Promise<unknown>;
-  /** How long to wait for the answer; default 60 s. */
+  /** How long to wait for the certificate. Defaults to 60 s. */
   timeoutMs?: number;
   clock?: Clock;
   signal?: AbortSignal;
 }
 
-/** PEM; after the certificate come those of the authorities between it and the cluster's root. */
+/**
+ * A PEM-encoded certificate and key. `certPem` also contains the intermediate CAs up to the cluster's root
+ * CA.
+ */
 export interface IssuedCertificate {
   certPem: string;
   keyPem: string;
@@ -67,7 +76,10 @@ export interface IssuedCertificate {
 const firstPauseMs = 50;
 const longestPauseMs = 1_000;
 
-/** Throws ApiError Forbidden when it is refused, Timeout when nobody approves it in time. */
+/**
+ * Creates a CertificateSigningRequest and waits for the certificate. Throws ApiError Forbidden if the request
+ * is denied or fails, and Timeout if no certificate is issued in time.
+ */
 export async function requestCertificate(
   client: Pick<Client, 'create' | 'get'>,
   wanted: WantedCertificate,
@@ -101,7 +113,7 @@ export async function requestCertificate(
   }
 }
 
-/** A new key, and the PKCS #10 request that it signed. */
+/** Generates a private key and a PKCS #10 certificate request signed with it. */
 export async function createRequest(
   wanted: WantedCertificate,
 ): Promise<{ keyPem: string; requestPem: string }> {
@@ -121,12 +133,15 @@ export async function createRequest(
   return { keyPem: await privateKeyPem(x509, keys), requestPem: `${request.toString('pem')}\n` };
 }
 
-/** Undefined while there is none. */
+/**
+ * Returns the issued certificate, or undefined while the request is pending. Throws if the request was denied
+ * or failed.
+ */
 function answerOf({ spec, status }: SigningRequest): string | undefined {
   const refusal = ['Denied', 'Failed'].find((type) => isConditionTrue(status.conditions, type));
   if (refusal !== undefined) {
     const { message = 'no reason was given' } = conditionOf(status.conditions, refusal) ?? {};
-    throw new ApiError('Forbidden', `the certificate was refused by ${spec.signerName}: ${message}`);
+    throw new ApiError('Forbidden', `signer ${spec.signerName} rejected the certificate request: ${message}`);
   }
   return status.certificate ? Buffer.from(status.certificate, 'base64').toString() : undefined;
 }
@@ -134,7 +149,10 @@ function answerOf({ spec, status }: SigningRequest): string | undefined {
 function unanswered({ metadata: { name }, status }: SigningRequest, timeoutMs: number): ApiError {
   const doubt = conditionOf(status.conditions, 'Undecided')?.message;
   const what = isConditionTrue(status.conditions, 'Approved')
-    ? "is approved and was not signed: do the controllers run, and have the authority's files?"
-    : `waits for approval: "kubectl certificate approve ${name}"${doubt ? `, as ${doubt}` : ''}`;
-  return new ApiError('Timeout', `no certificate within ${timeoutMs / 1000} s: the request ${name} ${what}`);
+    ? 'is approved but not signed; check that the controllers are running and have the CA files'
+    : `is waiting for approval${doubt ? ` (${doubt})` : ''}; run "kubectl certificate approve ${name}"`;
+  return new ApiError(
+    'Timeout',
+    `no certificate was issued within ${timeoutMs / 1000} s: request ${name} ${what}`,
+  );
 }

@@ -1,12 +1,12 @@
-/** Changes a kubeconfig that other programs may read and change at any time: whole, or not at all. */
+/** Atomically updates a kubeconfig that other processes may read or write concurrently. */
 import { randomBytes } from 'node:crypto';
 import { chown, mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { withFileLock } from './file-lock.ts';
 
 /**
- * Under kubectl's own lock. `change` gives the new text, undefined to leave the file as it is; a file that is not there is
- * empty. Mode and owner stay.
+ * Updates a file while holding kubectl's lock, preserving its mode and owner. `change` receives the current
+ * text (empty if the file is missing) and returns the new text, or undefined to leave the file unchanged.
  */
 export async function changeFile(path: string, change: (text: string) => string | undefined): Promise<void> {
   const target = await realpath(path).catch(() => path);
@@ -19,7 +19,10 @@ export async function changeFile(path: string, change: (text: string) => string 
   });
 }
 
-/** `owner`: for root, who changes files of others; nobody else can give a file away. */
+/**
+ * Replaces a file atomically. `owner` is applied only when running as root, because other users cannot change
+ * ownership.
+ */
 export async function replaceFile(
   path: string,
   text: string,
