@@ -1,7 +1,7 @@
 /**
- * The worker of one task: decides, acts, records, again, until nothing is left of it. One turn at a time.
+ * The sync loop of one task. It runs one sync at a time until the task is cleaned up:
  *
- *   observe running containers → decideTask(record, now) → act → save record → tell the reporter
+ *   observe running containers → decideTask(record, now) → act → save record → notify the status reporter
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -42,15 +42,15 @@ export interface RunnerContext extends RecordWriterOptions {
   configs: Pick<ConfigSource, 'read'>;
   images: Pick<ImagePuller, 'ensure' | 'forget'>;
   tasks: () => readonly TaskRecord[];
-  /** Starts at once, over all tasks: each costs a few processes. */
+  /** Limits concurrent container starts across all tasks, because each start spawns several processes. */
   startSlots: InFlightLimit;
   onEvent: (task: Task, happening: Happening) => void;
   clock?: Clock;
 }
 
-/** Running containers are looked at this often even if no exit was reported. */
+/** The interval at which running containers are checked, even if no exit was reported. */
 const checkMs = 10_000;
-/** A running container that cannot be found is looked for this long, this often. */
+/** How long to keep looking for a running container that the runtime cannot find, and (below) how often. */
 const missingMs = 2000;
 const missingCheckMs = 100;
 
@@ -116,18 +116,18 @@ export class TaskRunner {
     this.#loop.start();
   }
 
-  /** Something may have happened: look now. */
+  /** Triggers a sync now. */
   wake(): void {
     this.#loop.wake();
   }
 
-  /** Lets go of the task; its containers run on. */
+  /** Stops managing the task. Its containers keep running. */
   async halt(): Promise<void> {
     await this.#loop.stop();
     await Promise.all([this.#care.stop(), this.#volumes.settled()]);
   }
 
-  /** Ends the task; a second call can only shorten the grace. */
+  /** Stops the task. A later call can only shorten the grace period. */
   stop(graceSeconds: number): void {
     this.#clockChanges.follow();
     const { stop } = this.record;
@@ -137,7 +137,10 @@ export class TaskRunner {
     this.wake();
   }
 
-  /** Ends the task because the node cannot keep it; one that ends already can lose time. Absent grace: its own, within limits. */
+  /**
+   * Evicts the task, or shortens its grace period if it is already stopping. `graceSeconds` defaults to the
+   * task's own, capped at `longestEvictionSeconds`.
+   */
   evict(eviction: Eviction, graceSeconds?: number): void {
     const { stop, task } = this.record;
     const grace = graceSeconds ?? Math.min(task.spec.terminationGracePeriodSeconds, longestEvictionSeconds);
@@ -148,8 +151,8 @@ export class TaskRunner {
   }
 
   /**
-   * Ends the task because the node's lease has run out: it must not run any more, and is not started again. Resolves
-   * when this is on disk.
+   * Kills an at-most-once task because the node's lease has expired, and prevents it from restarting.
+   * Resolves once this is saved to disk.
    */
   async fence(message: string): Promise<void> {
     this.#fence(message);
@@ -165,12 +168,12 @@ export class TaskRunner {
     this.stop(0);
   }
 
-  /** Resolves when no process, mount or group of the task is left. */
+  /** Resolves when all of the task's processes, mounts and cgroups have been removed. */
   whenCleaned(): Promise<void> {
     return this.#whenCleaned;
   }
 
-  /** Forgets the task, but for its logs where they are kept. */
+  /** Deletes the task's record, and its logs unless log retention is enabled. */
   async forget(): Promise<void> {
     await this.halt();
     const { keptLogs, logDirectory } = this.#context.node;
@@ -188,44 +191,48 @@ export class TaskRunner {
     await allDone(this.record.containers.map((container) => this.#observe(container)));
     await this.#care.attend();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
-    // Looking may have taken its time.
+    // Check the clock again, because the steps above may have taken a while.
     this.#clockChanges.follow();
     const { steps, nextAtMs } = decideTask(this.record, this.#clock.now());
-    // Since when it is to end is on disk before it is told: the next agent neither begins its grace anew nor restarts it.
+    // Save the stop time before sending signals, so that a restarted agent neither resets the grace period
+    // nor restarts the task.
     if (this.#file.isBehind) await this.#file.save();
     await allDone(steps.map((step) => this.#act(step)));
     if (this.record.cleaned) this.#cleaned();
-    // After a step there may be another one at once.
+    // Sync again immediately, because these steps may unblock further ones.
     if (steps.some((step) => step.do === 'abandon' || step.do === 'start')) return 0;
     const pauseMs = this.#checkSoon ? missingCheckMs : checkMs;
     const nextMs = Math.min(deadlineMs, nextAtMs ?? Number.POSITIVE_INFINITY);
     return Math.max(0, Math.min(pauseMs, nextMs - this.#clock.now()));
   }
 
-  /** Ends the task when it has had its time. Gives when to look again. */
+  /**
+   * Stops the task if it has exceeded activeDeadlineSeconds. Returns the deadline, or infinity if none is
+   * pending.
+   */
   #keepDeadline(): number {
     const { task, startedAtMs, stop } = this.record;
     const { activeDeadlineSeconds: seconds } = task.spec;
     if (seconds === undefined || stop || isOver(this.record)) return Number.POSITIVE_INFINITY;
     const deadlineMs = startedAtMs + seconds * 1000;
     if (this.#clock.now() < deadlineMs) return deadlineMs;
-    const message = `it was active for longer than ${seconds} s (activeDeadlineSeconds)`;
+    const message = `the task was active for longer than ${seconds} s (activeDeadlineSeconds)`;
     this.evict({ reason: 'DeadlineExceeded', message, isOwnFault: true });
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Finds out what became of a container that was there when last seen. */
+  /** Updates the record of a starting or running container from its state in the runtime. */
   async #observe(container: ContainerRecord): Promise<void> {
     const cid = liveCid(container);
     if (cid === undefined) return;
     const state = await this.#context.runtime.state(cid);
     if (state.status === 'running') {
-      // Started by an agent that died before it could write that down.
+      // A previous agent process started the container but died before recording that.
       if (container.life.state === 'starting') await this.#begin.setRunning(container, cid, state.pid);
     } else if (state.status === 'exited') {
       await this.#end.settle(container, exited(cid, state));
     } else if (container.life.state === 'starting') {
-      const message = 'the agent ended while it was being made';
+      const message = 'the node agent restarted while the container was being created';
       await this.#begin.unmake(container, cid, { reason: 'ContainerCreating', message, retryAtMs: 0 });
     } else if (!this.record.lost && !this.#isMissingForLong(cid)) {
       this.#checkSoon = true;
@@ -234,7 +241,10 @@ export class TaskRunner {
     }
   }
 
-  /** Between the end of a process and its exit file there is a moment when neither is to be seen. */
+  /**
+   * Reports whether a container has been missing for too long. A brief gap is normal between a process's exit
+   * and the creation of its exit file.
+   */
   #isMissingForLong(cid: string): boolean {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(cid) ?? nowMs;
@@ -262,7 +272,8 @@ export class TaskRunner {
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
-    // A process that cannot be killed keeps the guard's eye on it, and nothing else.
+    // If a process cannot be killed, the task stays registered with the fence guard, but the rest of the
+    // cleanup continues.
     const tried = group.catch(() => {});
     await allDone([
       group.then(() => node.fence?.unlist(uid)),

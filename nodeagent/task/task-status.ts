@@ -1,4 +1,7 @@
-/** The status a task's record amounts to. Pure; the reporter sends it when it differs from what is known. */
+/**
+ * Derives a task's API status from its record. Pure functions; the status reporter sends the result when it
+ * changes.
+ */
 import type { ContainerStatus, Task, TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { disruptionCondition, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { resizeInProgress } from '../../api/kinds/tasks/task-resize.ts';
@@ -16,7 +19,10 @@ import { hasStarted, isEphemeral, isInit, isInitialised, isMain } from './task-o
 import type { ContainerRecord, TaskRecord, Termination } from './task-record.ts';
 import { containerSpec, isOver, isReady } from './task-record.ts';
 
-/** `node`: where it is. Conditions of others in the task's present status are kept. */
+/**
+ * Builds the task's status. `node` holds the node's IP addresses. Conditions set by other components are
+ * preserved.
+ */
 export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): TaskStatus {
   const { task, containers, startedAtMs } = record;
   const inits = containers.filter(isInit);
@@ -45,7 +51,7 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
   };
 }
 
-/** Where the node is reached. */
+/** Returns the `hostIP` and `hostIPs` status fields. */
 export function hostStatus(node: Addresses): Pick<TaskStatus, 'hostIP' | 'hostIPs'> {
   const hostIPs = allAddresses(node);
   return { hostIP: node.address, ...(hostIPs.length > 1 ? { hostIPs } : {}) };
@@ -58,7 +64,7 @@ function phaseOf(record: TaskRecord): TaskPhase {
       (record.eviction ?? record.fenced ?? record.refusal) === undefined
       ? 'Succeeded'
       : 'Failed';
-  // Once running, a container that waits for its restart does not make the task pending again.
+  // A container that is waiting to restart does not move a running task back to Pending.
   const hasRun = ({ life, last }: ContainerRecord): boolean =>
     life.state === 'running' || (life.state === 'ended' && life.termination.cid !== '') || last !== undefined;
   return containers.filter(isMain).every(hasRun) ? 'Running' : 'Pending';
@@ -74,7 +80,7 @@ function reasonOf(
   if (given) return { reason: given.reason, message: given.message };
   const failed = firstFailure(containers);
   if (!failed) return {};
-  const message = failed.message ?? `a container ended with exit code ${failed.exitCode}`;
+  const message = failed.message ?? `a container exited with code ${failed.exitCode}`;
   return { reason: failed.reason, message };
 }
 
@@ -106,7 +112,7 @@ function conditionsOf(record: TaskRecord, phase: TaskPhase, nowMs: number): Cond
   return withCondition(conditions, { type: 'Ready', ...gatedReadiness(task, readiness) }, nowMs);
 }
 
-/** Others may have a say in whether the task is ready, by conditions of their own. */
+/** Applies readiness gates: the task is Ready only if each gate's condition is also True. */
 function gatedReadiness(
   { spec, status }: Task,
   readiness: Pick<NewCondition, 'status' | 'reason'>,
@@ -119,7 +125,10 @@ function gatedReadiness(
   return { status: 'False', reason: 'ReadinessGatesNotReady', message };
 }
 
-/** What Kubernetes says of a pod that its node gave up. */
+/**
+ * Adds the disruption condition if the node terminated the task through no fault of its own, as Kubernetes
+ * does for pods.
+ */
 function disruptionConditions(conditions: Condition[], record: TaskRecord, nowMs: number): Condition[] {
   const { eviction, fenced, containers } = record;
   const interrupted = isOver(record) ? firstFailure(containers) : undefined;
@@ -132,7 +141,7 @@ function disruptionConditions(conditions: Condition[], record: TaskRecord, nowMs
   return withCondition(conditions, { type: disruptionCondition, ...disruption }, nowMs);
 }
 
-/** In progress until every container has what its task was admitted. */
+/** Sets the resize-in-progress condition until every container runs with its admitted resources. */
 function resizeConditions(conditions: Condition[], record: TaskRecord, nowMs: number): Condition[] {
   const open = record.containers.filter((container) => !isInPlace(record, container));
   if (open.length === 0) return conditions.filter(({ type }) => type !== resizeInProgress);
@@ -155,7 +164,7 @@ function containerStatus(record: TaskRecord, container: ContainerRecord): Contai
   const running = life.state === 'running' ? life : undefined;
   const { image = spec.image } = running ?? {};
   const ended = life.state === 'ended' ? life.termination : last;
-  // One that was never made has none.
+  // A container that was never created has no ID.
   const cid = running?.cid ?? (ended?.cid || undefined);
   return {
     name,
@@ -201,7 +210,10 @@ function terminated({ cid, exitCode, reason, message, startedAtMs, finishedAtMs 
   };
 }
 
-/** How a sidecar or an ephemeral container ends says nothing about its task. */
+/**
+ * Reports whether a container terminated successfully. The exit codes of sidecars and ephemeral containers
+ * are ignored.
+ */
 function hasSucceeded({ role, life }: ContainerRecord): boolean {
   return (
     life.state === 'ended' && (role === 'sidecar' || role === 'ephemeral' || life.termination.exitCode === 0)

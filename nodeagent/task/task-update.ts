@@ -1,4 +1,4 @@
-/** A task's object has changed: its runner goes on with the new one. */
+/** Applies an updated Task object to the task's runner. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isAdmitted, withResources } from '../../api/kinds/tasks/task-resize.ts';
@@ -7,7 +7,10 @@ import { retryWithNewImages } from './image-change.ts';
 import { addEphemeral } from './task-record.ts';
 import type { TaskRunner } from './task-runner.ts';
 
-/** Until a resize is admitted, the task runs with the resources it had. */
+/**
+ * Stores the new Task in the runner's record. The task keeps its previous resources until a resize is
+ * admitted.
+ */
 export function update(
   runner: Pick<TaskRunner, 'record' | 'wake'>,
   task: Task,
@@ -18,7 +21,7 @@ export function update(
   const spec = isAdmitted(task) ? task.spec : withResources(task.spec, before.spec);
   record.task = spec === task.spec ? task : { ...task, spec };
   addEphemeral(record);
-  // Which of them select it.
+  // A label change can alter which network policies select the task.
   if (!isDeepStrictEqual(task.metadata.labels, before.metadata.labels)) policies?.wake();
   retryWithNewImages(record, before.spec);
   if (!isDeepStrictEqual(spec, before.spec)) runner.wake();

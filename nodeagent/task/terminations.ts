@@ -1,14 +1,16 @@
-/** The ways a container can end, or not begin, as the record keeps them. Pure. */
+/**
+ * Builds the termination records of containers that exited, disappeared or could not start. Pure functions.
+ */
 import type { ContainerState, Refusal } from '../runtime/runtime.ts';
 import type { Loss, Termination } from './task-record.ts';
 
-/** Exit code of a command that could not be run, as in a shell. */
+/** The exit code reported for a container whose command could not be run. */
 const cannotRunCode = 128;
 const unknownCode = 255;
 
 export const tooLate: Refusal = {
   reason: 'Fenced',
-  message: 'the lease of the node ran out while the container was being made',
+  message: "the node's lease expired while the container was being created",
 };
 
 export function exited(
@@ -19,16 +21,20 @@ export function exited(
   return { cid, exitCode, reason, finishedAtMs };
 }
 
-/** `lost`: what its task has lost, which explains it. */
+/**
+ * Returns the termination of a container that disappeared without an exit code. `lost` gives the cause, if it
+ * is known.
+ */
 export function vanished(cid: string, finishedAtMs: number, lost?: Loss): Termination {
   const unknown = {
     reason: 'ContainerStatusUnknown',
-    message: 'the container is gone and nobody knows how it ended: its supervisor was killed, for instance',
+    message:
+      'the container disappeared and its exit code is unknown; its supervisor process may have been killed',
   };
   return { cid, exitCode: unknownCode, ...(lost ?? unknown), finishedAtMs };
 }
 
-/** `cid`: empty when no container was ever made. */
+/** Returns the termination of a container that could not start. `cid` is empty if it was never created. */
 export function refused(
   cid: string,
   { reason, message }: Pick<Refusal, 'reason'> & Partial<Refusal>,

@@ -1,4 +1,4 @@
-/** Which of the node's user ids a task's own users are. Pure. */
+/** Allocates host UID and GID ranges for tasks' user namespaces. Does no I/O. */
 import { createHash } from 'node:crypto';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -6,24 +6,30 @@ import type { ContainerRoot, UserRange } from '../runtime/runtime.ts';
 import type { TaskRecord } from './task-record.ts';
 
 const rangeSize = 65_536;
-/** Below are the node's own users, and those it gives to its people's containers (/etc/subuid). */
+/** Lower ranges are left for the host's own users and their subordinate IDs (/etc/subuid). */
 const firstSlot = 16;
-/** Ids from 2³¹ on are beyond what the kernel lets ping (net.ipv4.ping_group_range). */
+/** Ranges end at 2³¹, because net.ipv4.ping_group_range cannot include higher IDs. */
 const slots = 32_768 - firstSlot;
 
-/** A base that no other task of the node has; the same for the same task. */
+/**
+ * Returns the first ID of an unused range. The search starts at a hash of the task's UID, so the result is
+ * deterministic.
+ */
 export function freeUserBase(uid: string, taken: ReadonlySet<number>): number {
   const start = createHash('sha256').update(uid).digest().readUInt32BE(0);
   for (let tries = 0; tries < slots; tries++) {
     const base = (firstSlot + ((start + tries) % slots)) * rangeSize;
     if (!taken.has(base)) return base;
   }
-  throw new Error('every range of user ids is taken');
+  throw new Error('no free user ID range is left on the node for a user namespace');
 }
 
 type Holder = Pick<TaskRecord, 'uid' | 'userRange'>;
 
-/** The range of the task, which it keeps for all its containers, its network and its volumes. `tasks`: all of the node. */
+/**
+ * Returns the task's ID range, allocating it on first use. Its containers, network and volumes share the
+ * range. `tasks` lists all tasks on the node.
+ */
 export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): UserRange {
   const taken = (): Set<number> => new Set(tasks().flatMap(({ userRange }) => userRange?.base ?? []));
   record.userRange ??= { base: freeUserBase(record.uid, taken()) };
@@ -33,8 +39,9 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
 type UserWishes = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
 
 /**
- * Whether a container gets users of its own where the node can give them. What shares the node's files, devices
- * or low ports keeps the node's: root of a user namespace has no rights over the network of the node.
+ * Reports whether a container should get a user namespace, if the node supports them. Containers that use the
+ * host's files, devices or privileged ports do not, because root in a user namespace has no privileges on the
+ * host network.
  */
 export function wantsOwnUsers(
   { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserWishes,

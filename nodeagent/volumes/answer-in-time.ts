@@ -1,14 +1,17 @@
-/** A container that is to start, or to end, does not wait long for an API server that is away. */
+/** The timeout for API server requests that block a container from starting or stopping. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
 const maxWaitMs = 5000;
 
-/** Throws ApiError Timeout when nobody answers; what was asked goes on unheard. */
+/**
+ * Waits for an API request, and throws ApiError Timeout after five seconds. The request is not cancelled; its
+ * result is ignored.
+ */
 export async function answerInTime<T>(clock: Clock, answer: Promise<T>): Promise<T> {
   const answered = new AbortController();
   const late = sleep(clock, maxWaitMs, answered.signal).then(() => {
-    throw new ApiError('Timeout', `the API server did not answer within ${maxWaitMs / 1000} s`);
+    throw new ApiError('Timeout', `the API server did not respond within ${maxWaitMs / 1000} s`);
   });
   try {
     return await Promise.race([answer, late]);

@@ -1,7 +1,7 @@
 /**
- * The way of a task's programs to the API: where it is, whom to trust, and a token of the task's service account, in
- * the places where Kubernetes' clients look for them. Tokens are bound to the task, asked for by the agent, and
- * asked for anew when four fifths of their time are over.
+ * Gives tasks in-cluster API access: the server address, the CA certificate and a service account token,
+ * where Kubernetes clients expect them. The agent requests tokens bound to the task, and renews them at 80%
+ * of their lifetime.
  */
 import {
   apiAccessPath,
@@ -19,7 +19,10 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Cgroups } from '../cgroup/control-groups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
-/** As Kubernetes makes it. Its name is none that a task could give. */
+/**
+ * The projected service account volume, as in Kubernetes. Its name has underscores, so it cannot collide with
+ * a task's volumes.
+ */
 export const apiAccessVolume: Volume = {
   name: 'kube_api_access',
   projected: {
@@ -32,7 +35,10 @@ export const apiAccessVolume: Volume = {
   },
 };
 
-/** For tasks that name an account, on nodes that can mount something. */
+/**
+ * Reports whether a task gets the service account volume: it must name a service account, and the node must
+ * support mounts.
+ */
 export function hasApiAccess(
   { apiAccess, cgroups }: { apiAccess?: ApiAccess; cgroups?: Cgroups },
   {
@@ -44,7 +50,10 @@ export function hasApiAccess(
   return isWanted && apiAccess !== undefined && cgroups !== undefined;
 }
 
-/** What a container mounts beside its own; nothing when it has something else in that place. */
+/**
+ * Returns the service account mount for a container, unless the container already mounts something at that
+ * path.
+ */
 export function apiAccessMounts({ volumeMounts = [] }: Pick<Container, 'volumeMounts'>): VolumeMount[] {
   const isTaken = volumeMounts.some((mount) => mount.mountPath === apiAccessPath);
   return isTaken ? [] : [{ name: apiAccessVolume.name, mountPath: apiAccessPath, readOnly: true }];
@@ -57,21 +66,21 @@ export interface TokenWish {
 
 interface Held {
   token: Promise<string>;
-  /** Requests another token with the same terms. */
+  /** Requests a new token with the same audience and lifetime. */
   ask: () => Promise<string>;
   renewMs: number;
 }
 
 export interface ApiAccessOptions {
   client: Pick<Client, 'raw'>;
-  /** Base URL of the API server, and the PEM of who signed its certificate. */
+  /** The base URL of the API server, and (below) the PEM certificate of its CA. */
   server: string;
   certificateAuthority: string;
   clock: Clock;
 }
 
 export class ApiAccess {
-  /** Of the ConfigMap of that name. */
+  /** The contents of the root CA ConfigMap, served from memory instead of from the API server. */
   rootCertificates: ReadonlyMap<string, Buffer>;
   readonly variables: Readonly<Record<string, string>>;
   readonly #client: ApiAccessOptions['client'];
@@ -97,22 +106,25 @@ export class ApiAccess {
   }
 
   /**
-   * Replaces every token that is held; tasks get the new ones at the next refresh of their volumes. Throws ApiError when the
-   * server cannot be asked, and keeps the tokens that it has not replaced.
+   * Renews all cached tokens; tasks get them at the next refresh of their volumes. Throws ApiError if the API
+   * server is unreachable, and keeps the tokens that were not renewed.
    */
   async renewTokens(): Promise<void> {
     for (const [key, held] of [...this.#held]) {
       try {
         held.token = Promise.resolve(await held.ask());
       } catch (error) {
-        // The task has ended, or its account is gone.
+        // The task or its service account no longer exists.
         if (!hasReason(error, 'NotFound', 'Conflict', 'Forbidden')) throw error;
         this.#held.delete(key);
       }
     }
   }
 
-  /** Throws ApiError when the server gives none, or cannot be asked. */
+  /**
+   * Returns a cached or new service account token. Throws ApiError if the request is denied or the API server
+   * is unreachable.
+   */
   token({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, wish: TokenWish): Promise<string> {
     const nowMs = this.#clock.monotonicMs();
     for (const [key, { renewMs }] of this.#held) if (renewMs <= nowMs) this.#held.delete(key);

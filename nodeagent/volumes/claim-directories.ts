@@ -1,8 +1,10 @@
 /**
- * The directories of claims' volumes on this node: `<root>/persistent/<volume>`, made when the first task mounts one.
+ * Manages the directories of local PersistentVolumes, `<root>/persistent/<volume>`, which are created when a
+ * task first mounts them.
  *
- * Invariant: none is made twice. One that is not there any more, on a disk that is not mounted or a machine that was replaced,
- * is missing: its tasks wait, and do not begin on nothing. What was made is written on the volume, not on this node.
+ * Invariant: a directory is never created twice. If it disappears (an unmounted disk, a replaced machine),
+ * its tasks wait instead of starting with empty data. Creation is recorded on the PersistentVolume, not on
+ * the node.
  */
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -22,7 +24,7 @@ export interface ClaimDirectoriesOptions {
 }
 
 export class ClaimDirectories {
-  /** Their parent. */
+  /** The parent directory of all the volumes. */
   readonly directory: string;
   readonly #options: ClaimDirectoriesOptions;
 
@@ -32,8 +34,9 @@ export class ClaimDirectories {
   }
 
   /**
-   * The directory of a volume, made if it never was: then everybody may write to it. Undefined for a path elsewhere. Throws an
-   * Error when it has been there, or when that cannot be found out.
+   * Returns a volume's directory, creating it world-writable on first use. Returns undefined for a path
+   * outside `directory`. Throws if the directory existed before and is missing, or if that cannot be
+   * determined.
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
@@ -44,14 +47,14 @@ export class ClaimDirectories {
     const volume = items.find(({ spec }) => spec.local?.path === path);
     if (volume && hasData(volume)) throw new Error(lossOf(volume, node));
     const made = await mkdir(path, { recursive: true, mode: 0o711 });
-    // Afterwards its permissions are its tasks'.
+    // Set the mode only on creation, since tasks may change it later.
     if (made !== undefined) await chmod(path, 0o777);
-    // If that fails, whoever looks after the volumes of the node does it later.
+    // If annotating fails, the LocalVolumes loop retries it later.
     if (volume) await answerInTime(clock, this.note(volume)).catch(() => {});
     return path;
   }
 
-  /** Annotates a volume when its directory has been made, when it goes missing, and when it is back. */
+  /** Annotates the PersistentVolume when its directory is created, goes missing or reappears. */
   async note(volume: PersistentVolume): Promise<void> {
     const { metadata, spec } = volume;
     const { path = '' } = spec.local ?? {};
@@ -72,7 +75,7 @@ export class ClaimDirectories {
       await client.patch(PersistentVolume, { name: metadata.name }, change);
   }
 
-  /** Deletes the data of a volume for good. */
+  /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
     await removeFiles(join(this.directory, name));
     await forgetVolume(this.#options.rootDirectory, name);
@@ -85,7 +88,7 @@ export class ClaimDirectories {
 
 function lossOf({ metadata, spec }: PersistentVolume, node: string): string {
   const of = spec.claimRef ? ` of claim ${JSON.stringify(spec.claimRef.name)}` : '';
-  return `volume ${metadata.name}${of} is not on node ${node} any more: bring its files back, or let it start empty with 'gantry annotate pv ${metadata.name} ${hasDataAnnotation}-'`;
+  return `the data of volume ${metadata.name}${of} is missing from node ${node}: restore its files, or let it start empty with 'gantry annotate pv ${metadata.name} ${hasDataAnnotation}-'`;
 }
 
 function isThere(path: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 /**
- * Who else writes to the volumes of a task's claims. One that is on its way out is waited for: a database that was deleted
- * and applied again would otherwise begin on files that its predecessor still writes. Pure.
+ * Finds terminating tasks that still write to a task's PersistentVolumeClaims. The new task waits for them;
+ * otherwise a recreated database could start on files that its predecessor is still writing. Pure functions.
  */
 import { isOver, type TaskRecord } from '../task/task-record.ts';
 
@@ -9,7 +9,10 @@ export interface ClaimUser {
   task: string;
 }
 
-/** Undefined when nobody is in the way, or the task has begun beside them. */
+/**
+ * Returns a terminating task that writes to one of this task's claims. Undefined if there is none, or if this
+ * task has already started.
+ */
 export function endingUserOf(record: TaskRecord, others: readonly TaskRecord[]): ClaimUser | undefined {
   if (record.containers.some(({ starts }) => starts > 0)) return undefined;
   const ending = others.filter((other) => other.uid !== record.uid && other.stop && !isOver(other));
@@ -20,7 +23,7 @@ export function endingUserOf(record: TaskRecord, others: readonly TaskRecord[]):
   return undefined;
 }
 
-/** Names of claims with where their volumes are, of those that the task may write to. */
+/** Returns the name and volume path of each claim that the task may write to. */
 export function writtenClaims({ task }: Pick<TaskRecord, 'task'>): [claim: string, path: string][] {
   const { volumes = [], claimPaths = {} } = task.spec;
   return volumes.flatMap(({ persistentVolumeClaim }): [string, string][] => {

@@ -1,6 +1,6 @@
 /**
- * ConfigMaps and Secrets as the API server has them now, asked for once for all tasks of the node within a
- * few seconds. Nothing of them is kept longer: what a task goes on with when nobody answers is its own.
+ * Reads ConfigMaps and Secrets from the API server, with a cache of a few seconds shared by all tasks on the
+ * node. Each task keeps its own last good copy for when the API server is unreachable.
  */
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -9,12 +9,12 @@ import type { Clock } from '../../lib/clock.ts';
 import { answerInTime } from './answer-in-time.ts';
 
 export type ConfigKind = 'configMap' | 'secret';
-/** Bytes by key. */
+/** The data of a ConfigMap or Secret, by key. */
 export type ConfigData = ReadonlyMap<string, Buffer>;
 
 const maxAgeMs = 3000;
 
-/** `configmap "web"`: for people. */
+/** Formats a reference for messages, such as `configmap "web"`. */
 export function shownConfig(kind: ConfigKind, name: string): string {
   return `${kind.toLowerCase()} ${JSON.stringify(name)}`;
 }
@@ -30,8 +30,8 @@ export class ConfigSource {
   }
 
   /**
-   * `asOf`: the revision whose state counts, instead of now. Undefined when there is no such object; throws ApiError when that
-   * cannot be found out.
+   * Returns an object's data, at revision `asOf` if that is set. Returns undefined if the object does not
+   * exist, and throws ApiError if the request fails.
    */
   read(kind: ConfigKind, key: ObjectKey, asOf?: string): Promise<ConfigData | undefined> {
     const nowMs = this.#clock.monotonicMs();

@@ -33,7 +33,7 @@ export class FetchCaches {
     const parent = join(rootDirectory, 'fetch-cache', task.metadata.namespace ?? '');
     const directory = join(parent, uid);
     await mkdir(directory, { recursive: true, mode: 0o711 });
-    // A task can run as any user.
+    // Make the cache world-writable, because a task can run as any user.
     await chmod(directory, 0o777);
     for (const other of await readdir(parent)) if (other !== uid) await removeFiles(join(parent, other));
     return directory;

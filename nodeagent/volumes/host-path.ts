@@ -1,4 +1,4 @@
-/** Which of the node's own files tasks may see: the agent's allow-list, by the paths things really have. */
+/** Enforces the agent's allowlist of hostPath volumes. Paths are compared after resolving symlinks. */
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
@@ -6,16 +6,21 @@ import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import { handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 
-/** Nothing is allowed by default; what is allowed may be read, and with `:rw` written. */
+/**
+ * An allowlist entry. No path is allowed by default; an entry grants read access, or write access with `:rw`.
+ */
 export interface AllowedPath {
   path: string;
   writable: boolean;
 }
 
-/** `/data,/scratch:rw`. Undefined when it is not a list of absolute paths, each with `:rw`, `:ro` or nothing behind it. */
+/**
+ * Parses a list such as `/data,/scratch:rw`. Returns undefined unless every entry is an absolute path with an
+ * optional `:ro` or `:rw`.
+ */
 export function parseAllowedPaths(text: string): AllowedPath[] | undefined {
   const entries = text.split(',').filter(Boolean);
-  // A short word after a colon is a misspelt rw, and no part of the path.
+  // Reject a short suffix after a colon: it is probably a misspelled `rw`, not part of the path.
   if (entries.some((entry) => !entry.startsWith('/') || /:(?!r[ow]$)\w{0,3}$/.test(entry))) return undefined;
   return entries.map((entry) => {
     const [, path = entry, access = 'ro'] = /^(.*):(ro|rw)$/.exec(entry) ?? [];
@@ -25,7 +30,7 @@ export function parseAllowedPaths(text: string): AllowedPath[] | undefined {
 
 interface Expected {
   is: (stats: Stats) => boolean;
-  /** What is made in its place when nothing is there. */
+  /** What to create if the path does not exist. */
   makes?: 'directory' | 'file';
 }
 
@@ -46,12 +51,15 @@ const expectations: Record<HostPathType, Expected> = {
 export interface HostPathWish {
   path: string;
   type?: HostPathType | undefined;
-  /** Within it; made when it is not there and may be written. */
+  /** A path inside the volume. It is created if it is missing and the mount is writable. */
   subPath?: string | undefined;
   readOnly: boolean;
 }
 
-/** The caller closes the handle, which stands for the file and cannot be read. Throws an Error with why a task may not have it. */
+/**
+ * Opens a hostPath as an O_PATH handle, which the caller must close. Throws if the path is not allowed or has
+ * the wrong type.
+ */
 export async function openHostPath(
   { path, type = '', subPath = '', readOnly }: HostPathWish,
   allowed: readonly AllowedPath[],
@@ -62,14 +70,17 @@ export async function openHostPath(
   const isRight = is(await handle.stat());
   if (isRight && subPath === '') return handle;
   try {
-    if (!isRight) throw new Error(`hostPath ${path} is no ${type.replace('OrCreate', '')}`);
+    if (!isRight) throw new Error(`hostPath ${path} is not a ${type.replace('OrCreate', '')}`);
     return await openBelow(handle, subPath, { create: !readOnly });
   } finally {
     await handle.close();
   }
 }
 
-/** What is not allowed is left to who looks for it next. */
+/**
+ * Creates a missing path if the allowlist permits writing there. Otherwise does nothing, and the caller's
+ * check reports the error.
+ */
 async function makeMissing(
   path: string,
   what: 'directory' | 'file',
@@ -86,34 +97,34 @@ async function makeMissing(
     const file = await open(`${handlePath(parent)}/${basename(real)}`, O_CREAT | O_EXCL | O_WRONLY, 0o644);
     await file.close();
   } catch (error) {
-    // Somebody was faster.
+    // EEXIST means that another caller created the file first.
     if (!hasCode(error, 'EEXIST')) throw error;
   } finally {
     await parent.close();
   }
 }
 
-/** The real path, when it is allowed; throws an Error with why not. */
+/** Returns the path with symlinks resolved. Throws if the allowlist does not permit the access. */
 export async function allowedRealPath(
   path: string,
   readOnly: boolean,
   allowed: readonly AllowedPath[],
 ): Promise<string> {
   const { real, isThere } = await placeOf(path);
-  // What is not allowed and what is not there look the same to who may not know.
+  // Use one error for missing and forbidden paths, so that users cannot probe for files on the node.
   const entry = isThere ? await findEntry(real, allowed) : undefined;
   if (!entry)
     throw new Error(
-      `hostPath ${path} is not there or not allowed on this node: allow it with 'gantry up --mount ${path}', or the agent's flag --allow-host-path`,
+      `hostPath ${path} does not exist or is not allowed on this node: allow it with 'gantry up --mount ${path}', or the agent's flag --allow-host-path`,
     );
   if (!readOnly && !entry.writable)
     throw new Error(
-      `hostPath ${path} may only be read on this node: set readOnly on the mount, or allow it as ${entry.path}:rw`,
+      `hostPath ${path} is allowed only read-only on this node: set readOnly on the mount, or allow it as ${entry.path}:rw`,
     );
   return real;
 }
 
-/** The most exact one that covers the path. */
+/** Returns the most specific allowlist entry that contains the path. */
 async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise<AllowedPath | undefined> {
   const roots = await Promise.all(
     allowed.map(async (entry) => ({ entry, root: (await placeOf(entry.path)).real })),
@@ -122,7 +133,7 @@ async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise
     ?.entry;
 }
 
-/** Where a path really leads, or would if it were there. */
+/** Resolves the symlinks in a path, even if its last components do not exist. */
 async function placeOf(path: string): Promise<{ real: string; isThere: boolean }> {
   const real = await realpath(path).catch(() => undefined);
   if (real !== undefined || path === '/') return { real: real ?? path, isThere: true };

@@ -1,9 +1,9 @@
 /**
- * Looks after the volumes of claims on this node: removes them when they are deleted, and sees to their size. Beside the volumes
- * of tasks: nothing that ends with a task touches them.
+ * Manages this node's local PersistentVolumes: removes deleted volumes and enforces their capacity. They are
+ * independent of task volumes, so a task's cleanup never touches them.
  *
- * Invariant: only a volume that is being deleted, with reclaim policy Delete, loses what is in it; it goes when
- * that is done.
+ * Invariant: data is deleted only for a volume that is being deleted and has reclaim policy Delete. Its
+ * finalizer is removed after the data.
  */
 import { join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
@@ -26,7 +26,7 @@ export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'e
   logger: Logger;
 }
 
-/** A directory that goes missing, or comes back, is reported within this time. */
+/** The resync interval. A volume directory that goes missing or reappears is reported within this time. */
 const lookAgainMs = 10_000;
 const measureMs = 60_000;
 
@@ -71,7 +71,7 @@ export class LocalVolumes {
     const volumes = this.#volumes.cache.list();
     const deleted = volumes.filter(({ metadata }) => {
       const { deletionTimestamp, finalizers = [] } = metadata;
-      // Whoever is bound to it comes first.
+      // Wait until all other finalizers, such as the one that protects a bound volume, have been removed.
       return deletionTimestamp !== undefined && finalizers.join() === localVolumeFinalizer;
     });
     await allDone([
@@ -89,16 +89,16 @@ export class LocalVolumes {
       if (isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
         await claims.remove(name);
     } catch (error) {
-      const message = `what is in it cannot be removed: ${error instanceof Error ? error.message : error}`;
+      const message = `failed to delete the volume's data: ${error instanceof Error ? error.message : error}`;
       events.record(volume, { type: 'Warning', reason: 'VolumeFailedDelete', message });
       throw error;
     }
     try {
       const body = { metadata: { finalizers: [], resourceVersion } };
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
-      logger.info({ volume: name }, 'removed a volume');
+      logger.info({ volume: name }, 'removed deleted PersistentVolume from the node');
     } catch (error) {
-      // Somebody was faster; its event brings the volume back here.
+      // The volume was changed or deleted concurrently. Its watch event triggers another sync.
       if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
     }
   }

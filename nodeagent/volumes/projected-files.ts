@@ -1,9 +1,9 @@
 /**
- * Files that are replaced all at once (kubelet's AtomicWriter):
+ * Writes a set of files that is replaced atomically, like the kubelet's AtomicWriter:
  *
- *   <volume>/key → ..data/key      <volume>/..data → ..<hash>      <volume>/..<hash>/key
+ *   <volume>/key → ..data/key        <volume>/..data → ..<hash>        <volume>/..<hash>/key
  *
- * Invariant: a reader sees all files of one version or all of the next; `..data` never names half a version.
+ * Invariant: `..data` always points to a complete version, so a reader never sees a mix of two versions.
  */
 import { createHash } from 'node:crypto';
 import { chmod, chown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
@@ -12,15 +12,18 @@ import type { Projection } from '../../api/kinds/tasks/task-volumes.ts';
 import type { ConfigData } from './config-source.ts';
 
 export interface ProjectedFile {
-  /** Relative, without `..`. */
+  /** The path relative to the volume root, without `..`. */
   path: string;
   mode: number;
   content: Buffer;
-  /** Owns the file, and may read it. Absent: root's. */
+  /** The group that owns the file and may read it. Defaults to root. */
   group?: number;
 }
 
-/** `owner`: who has the data, for people. Throws an Error that names a key which is asked for and not there. */
+/**
+ * Maps ConfigMap or Secret keys to files. Throws if a required key is missing; `owner` names the object in
+ * that error.
+ */
 export function projectedFiles(data: ConfigData, projection: Projection, owner: string): ProjectedFile[] {
   const { items, defaultMode, optional = false } = projection;
   if (!items) return [...data].map(([key, content]) => ({ path: key, mode: defaultMode, content }));
@@ -47,7 +50,7 @@ export async function writeProjected(directory: string, files: readonly Projecte
       await rm(join(directory, name), { recursive: true, force: true });
 }
 
-/** The directory that holds the files themselves; undefined before the first version. */
+/** Returns the name of the directory that `..data` points to, or undefined before the first write. */
 export function currentVersion(directory: string): Promise<string | undefined> {
   return readlink(join(directory, '..data')).catch(() => undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * Paths that somebody else may change while they are walked: a volume's content is its task's. Every
- * component is opened by itself below its parent, and a symbolic link is never followed (CVE-2021-25741).
+ * Safely opens paths inside volumes, which a task can modify concurrently. Each component is opened relative
+ * to its parent, and symlinks are never followed (CVE-2021-25741).
  */
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
@@ -10,13 +10,16 @@ import { hasCode } from './system-errors.ts';
 
 const anyFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const directoryFlags = anyFlags | constants.O_DIRECTORY;
-/** With Linux' O_PATH, which Node does not name: a device might do something when it is really opened. */
+/**
+ * Includes Linux's O_PATH, for which Node.js has no constant. It avoids the side effects of really opening a
+ * device.
+ */
 const pathFlags = constants.O_NOFOLLOW | 0o10_000_000;
 
 /**
- * Finds `path` below `base`. The caller closes the handle, which stands for the file (`handlePath`) but cannot be read.
- * Missing directories are made when asked for, as open to others as `base` is: whoever may write there may write in them.
- * Throws the system's error, for a link on the way (ELOOP, ENOTDIR) in words for who made it.
+ * Opens `path` below `base`. The caller closes the handle, which identifies the file (`handlePath`) but
+ * cannot be read. With `create`, missing directories get the same mode as `base`. Throws the system error,
+ * with a user-facing message for symlinks (ELOOP, ENOTDIR).
  */
 export async function openBelow(
   base: string | FileHandle,
@@ -24,7 +27,7 @@ export async function openBelow(
   { create = false }: { create?: boolean } = {},
 ): Promise<FileHandle> {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
-  if (parts.includes('..')) throw new Error(`${path} leads upwards`);
+  if (parts.includes('..')) throw new Error(`path ${path} must not contain ".."`);
   let handle = await (typeof base === 'string' ? open(base, directoryFlags) : openEntry(base, '.'));
   const mode = create ? (await handle.stat()).mode & 0o7777 : undefined;
   for (const [index, part] of parts.entries()) {
@@ -41,13 +44,13 @@ export async function openBelow(
   return handle;
 }
 
-/** The system names the path by which it was opened, which means nothing to who made it. */
+/** Rewrites a system error to name the user's path instead of the internal /proc path. */
 function readable(error: unknown, path: string, part: string): unknown {
   const { code, message: said } = error as NodeJS.ErrnoException;
   if (code === undefined) return error;
   const message =
     code === 'ELOOP' || code === 'ENOTDIR'
-      ? `${JSON.stringify(part)} is no directory or file of the volume: symbolic links are not followed`
+      ? `${JSON.stringify(part)} is not a directory or file inside the volume: symbolic links are not followed`
       : `${path}: ${said.replace(/, \w+ '.*'$/s, '')}`;
   return Object.assign(new Error(message, { cause: error }), { code });
 }
@@ -62,7 +65,7 @@ async function openIn(
     const opened = await open(path, flags);
     if (!(await opened.stat()).isSymbolicLink()) return opened;
     await opened.close();
-    throw Object.assign(new Error(`${name} is a link`), { code: 'ELOOP' });
+    throw Object.assign(new Error(`${name} is a symbolic link`), { code: 'ELOOP' });
   } catch (error) {
     if (mode === undefined || !hasCode(error, 'ENOENT')) throw error;
     const isMade = await mkdir(path, { mode: 0o700 }).then(
@@ -73,25 +76,28 @@ async function openIn(
       },
     );
     const made = await open(path, directoryFlags);
-    // Not by mkdir, which takes away what the agent's umask says.
+    // Set the mode with chmod, because mkdir applies the agent's umask.
     if (isMade) await made.chmod(mode);
     return made;
   }
 }
 
-/** What has this name in the directory itself; throws ELOOP for a link. */
+/** Opens a direct child of the directory. Throws ELOOP if it is a symlink. */
 export function openEntry(directory: FileHandle, name: string): Promise<FileHandle> {
   return open(`${handlePath(directory)}/${name}`, anyFlags);
 }
 
-/** Names the very file that is open, whatever its path leads to by now; for other processes as well. */
+/**
+ * Returns a /proc path that refers to the open file even if it is moved or replaced. Other processes can use
+ * the path too.
+ */
 export function handlePath({ fd }: FileHandle): string {
   return `/proc/${process.pid}/fd/${fd}`;
 }
 
 /**
- * Mounts what is open at `place`, which is made for it. Left to itself, mount(8) would look up the path of the handle
- * and give the kernel that, to be walked once more.
+ * Creates the mount point `place` and bind-mounts the open file there. Without --no-canonicalize, mount(8)
+ * would resolve the handle to a path, which the kernel would walk again.
  */
 export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });

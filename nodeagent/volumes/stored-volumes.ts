@@ -12,7 +12,9 @@ import type { PersistentVolume } from '../../api/kinds/resources.ts';
 export interface StoredVolume {
   name: string;
   path: string;
-  /** Undefined when the agent has written no record, as earlier releases did not. */
+  /**
+   * The PersistentVolume's spec. Undefined if there is no record, as for volumes created by earlier releases.
+   */
   spec: PersistentVolume['spec'] | undefined;
 }
 
@@ -39,7 +41,10 @@ export function forgetVolume(rootDirectory: string, name: string): Promise<void>
   return rm(recordFile(rootDirectory, name), { force: true });
 }
 
-/** The volumes that are not empty, by name. Throws when they cannot be listed: nothing may be deleted then. */
+/**
+ * Lists the non-empty volumes, sorted by name. Throws if they cannot be listed, in which case the caller must
+ * not delete anything.
+ */
 export async function storedVolumes(rootDirectory: string): Promise<StoredVolume[]> {
   const directory = persistentDirectoryIn(rootDirectory);
   const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
@@ -58,7 +63,10 @@ export async function storedVolumes(rootDirectory: string): Promise<StoredVolume
   return volumes;
 }
 
-/** A directory that cannot be read may hold data. */
+/**
+ * Reports whether a directory is empty. An unreadable directory counts as not empty, because it may hold
+ * data.
+ */
 async function isEmpty(path: string): Promise<boolean> {
   try {
     for await (const _entry of await opendir(path)) return false;
@@ -68,7 +76,7 @@ async function isEmpty(path: string): Promise<boolean> {
   }
 }
 
-/** One indented line for each volume: its claim, and where its data is. */
+/** Formats one indented line per volume, with its claim and the path of its data. */
 export function volumeLines(volumes: readonly StoredVolume[]): string {
   const line = ({ name, path, spec }: StoredVolume): string =>
     `  ${spec?.claimRef ? `claim ${spec.claimRef.namespace}/${spec.claimRef.name}` : `volume ${name}`}: ${path}\n`;

@@ -1,4 +1,4 @@
-/** Errors of the operating system, told apart by their code. */
+/** Matches operating system errors by their errno code, such as ENOENT. */
 
 export function hasCode(error: unknown, ...codes: string[]): boolean {
   return error instanceof Error && 'code' in error && codes.includes(String(error.code));

@@ -1,6 +1,7 @@
 /**
- * Certificates by which tasks know each other, for `podCertificate` and `clusterTrustBundle` in projected volumes. Keys are made here
- * and go nowhere but into the task's memory. Renewed long before they end, and when a further service leads to the task.
+ * Provides task identity certificates for the `podCertificate` and `clusterTrustBundle` projected volume
+ * sources. Private keys are generated on the node and written only to the task's tmpfs. A certificate is
+ * renewed well before it expires, and when a new Service selects the task.
  */
 import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, type Service } from '../../api/kinds/resources.ts';
@@ -21,7 +22,7 @@ type Wish = Pick<
 export interface TaskCertificateOptions {
   client: Pick<Client, 'create' | 'get'>;
   clock: Clock;
-  /** Of the namespace. */
+  /** Returns the Services in a namespace. */
   services: (namespace: string) => readonly Service[];
 }
 
@@ -29,11 +30,14 @@ interface Held {
   issued: Promise<IssuedCertificate>;
   askedMs: number;
   renewMs: number;
-  /** Absent until it is there. */
+  /** The certificate's DNS names. Unset until it has been issued. */
   names?: readonly string[];
 }
 
-/** After a failure, and for what the signer has not heard of yet. */
+/**
+ * The delay before requesting a certificate again, after a failure or when the signer omitted a new Service's
+ * name.
+ */
 const pauseMs = 30_000;
 const rootLifeMs = 300_000;
 
@@ -46,12 +50,14 @@ export class TaskCertificates {
     this.#options = options;
   }
 
-  /** Throws an Error that says why there is none. */
+  /**
+   * Returns the task's certificate and key, from the cache or newly issued. Throws if it cannot be issued.
+   */
   credential({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, wish: Wish): Promise<IssuedCertificate> {
     if (wish.signerName !== serviceSigner)
-      throw new Error(`nobody signs for tasks as ${wish.signerName}: ${serviceSigner} does`);
+      throw new Error(`unsupported podCertificate signerName ${wish.signerName}; use ${serviceSigner}`);
     if (wish.keyType !== 'ECDSAP256')
-      throw new Error(`keys are of the type ECDSAP256 here, not ${wish.keyType}`);
+      throw new Error(`unsupported podCertificate keyType ${wish.keyType}; use ECDSAP256`);
     const nowMs = this.#options.clock.monotonicMs();
     const key = `${uid} ${wish.maxExpirationSeconds}`;
     const known = this.#held.get(key);
@@ -68,10 +74,13 @@ export class TaskCertificates {
     return held.issued;
   }
 
-  /** PEM of who signs. Throws ApiError NotFound where there is no such signer. */
+  /** Returns the signer's CA certificate as PEM. Throws ApiError NotFound for an unknown signer. */
   async root(record: Pick<TaskRecord, 'uid' | 'task'>, signerName: string | undefined): Promise<string> {
     if (signerName !== serviceSigner)
-      throw new ApiError('NotFound', `nobody knows a signer ${signerName}: there is ${serviceSigner}`);
+      throw new ApiError(
+        'NotFound',
+        `unknown clusterTrustBundle signerName ${signerName}; use ${serviceSigner}`,
+      );
     const { client, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     if (this.#root && nowMs < this.#root.untilMs) return this.#root.pem;
@@ -79,11 +88,11 @@ export class TaskCertificates {
       (await client.get(ConfigMap, serviceAuthority).catch(undefinedIfNotFound))?.data?.['ca.crt'];
     let pem = await read();
     if (!pem) {
-      // It comes with the first certificate that it signs.
+      // The CA is created when it signs its first certificate, so request one.
       await this.credential(record, { signerName, keyType: 'ECDSAP256', maxExpirationSeconds: 86_400 });
       pem = await read();
     }
-    if (!pem) throw new Error(`the certificate of ${signerName} is not there yet`);
+    if (!pem) throw new Error(`the CA certificate of signer ${signerName} is not available yet`);
     this.#root = { pem, untilMs: nowMs + rootLifeMs };
     return pem;
   }

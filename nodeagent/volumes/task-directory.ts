@@ -1,6 +1,6 @@
 /**
- * What a task has on the node's disk besides its containers: `<volumes>/<uid>/`, with everything that is
- * mounted below it. Removed when the task is over; removing it twice is no error.
+ * Manages a task's directory on the node, `<volumes>/<uid>/`, and the mounts below it. It is removed when the
+ * task terminates, and removal is idempotent.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,23 +16,32 @@ export function taskDirectory({ volumeDirectory }: { volumeDirectory: string }, 
   return join(volumeDirectory, uid);
 }
 
-/** Where the task's volume of that name is; all of them, without a name. */
+/**
+ * Returns the directory of the task's named volume, or the parent of all its volumes if `name` is omitted.
+ */
 export function taskVolumeDirectory(taskDirectory: string, name = ''): string {
   return join(taskDirectory, 'volumes', name);
 }
 
-/** What is made for one start of a container, and goes with it: `TaskVolumes.release`. */
+/**
+ * Returns the directory for one container run's mounts. `TaskVolumes.release` removes it with the container.
+ */
 export function containerDirectory(taskDirectory: string, cid: string): string {
   return join(taskDirectory, 'mounts', cid);
 }
 
-/** Unmounts first: `rm` must never walk into a mounted file system. */
+/**
+ * Unmounts everything below a directory, then deletes it. `rm` must never descend into a mounted file system.
+ */
 export async function removeTaskDirectory(directory: string): Promise<void> {
   await unmountBelow(directory);
   await removeFiles(directory);
 }
 
-/** What tasks have written, however deep it lies: Node's own `rm` names it by its whole path, which can be too long. */
+/**
+ * Deletes a directory tree. Falls back to `rm -rf` for very deep trees, whose full paths are too long for
+ * Node.js's `rm`.
+ */
 export async function removeFiles(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENAMETOOLONG') throw error;
@@ -45,7 +54,7 @@ const unmountRounds = 10;
 export async function unmountBelow(directory: string): Promise<void> {
   let left = await mountsBelow(directory);
   for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(directory)) {
-    if (rounds === unmountRounds) throw new Error(`${left[0]} cannot be unmounted`);
+    if (rounds === unmountRounds) throw new Error(`failed to unmount ${left[0]}`);
     for (const path of left) {
       const { exitCode } = await tryCommand('umount', [path]);
       if (exitCode !== 0) await tryCommand('umount', ['--lazy', path]);
@@ -53,7 +62,10 @@ export async function unmountBelow(directory: string): Promise<void> {
   }
 }
 
-/** Directories of tasks nobody knows, left by a deletion cut short. One that cannot be removed holds up no other. */
+/**
+ * Removes the directories of unknown tasks, left by interrupted deletions. One failure does not block the
+ * other removals.
+ */
 export async function removeStrayDirectories(
   volumeDirectory: string,
   known: Pick<ReadonlySet<string>, 'has'>,
@@ -63,7 +75,7 @@ export async function removeStrayDirectories(
   await allDone(strays.map((uid) => removeTaskDirectory(join(volumeDirectory, uid))));
 }
 
-/** Innermost first. */
+/** Lists the mount points below a directory, innermost first. */
 export async function mountsBelow(directory: string): Promise<string[]> {
   return (await mountPoints()).filter((path) => path.startsWith(`${directory}/`)).reverse();
 }

@@ -1,10 +1,10 @@
 /**
- * The volumes of one task on its node: made when the first container asks for them, in
- * `<volumes>/<uid>/volumes/<name>`; what is inside a volume, or elsewhere on the node, is bound to a place of
- * the agent's own before a container gets to see it: `<volumes>/<uid>/mounts/<cid>/<n>`. Volumes of claims are not
- * theirs (local-volumes.ts).
+ * Manages one task's volumes, which are created on first use in `<volumes>/<uid>/volumes/<name>`. Subpaths
+ * and host paths are first bind-mounted to `<volumes>/<uid>/mounts/<cid>/<n>`, which only the agent controls.
+ * PersistentVolumes are managed by local-volumes.ts.
  *
- * Invariant: may be killed anywhere and run again; removing the task's directory removes all of it.
+ * Invariant: every operation is safe to interrupt and repeat. Removing the task's directory cleans up
+ * everything.
  */
 
 import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';
@@ -40,7 +40,7 @@ import {
 } from './volume-files.ts';
 import { giveToGroup } from './volume-group.ts';
 
-/** A Secret is 1 MiB at most; two versions are there during a change. */
+/** The tmpfs size for a Secret volume. A Secret is at most 1 MiB, and two versions exist during an update. */
 const maxSecretBytes = 8 * 1024 ** 2;
 
 export class TaskVolumes {
@@ -48,11 +48,11 @@ export class TaskVolumes {
   readonly #record: TaskRecord;
   readonly #directory: string;
   readonly #configs: Pick<ConfigSource, 'read'>;
-  /** What was last read, for when the API server cannot be asked. */
+  /** The last data read from each ConfigMap and Secret, used when the API server is unreachable. */
   readonly #known = new Map<string, ConfigData>();
-  /** Beside the runner's turns, which must not wait for the API server. */
+  /** The refresh in progress. It runs in the background so that task syncs do not wait for the API server. */
   #refreshing: Promise<void> | undefined;
-  /** By name: containers that start at once share one making. */
+  /** Volume setups by volume name, shared by containers that start concurrently. */
   readonly #made = new Map<string, Promise<string>>();
 
   constructor(node: NodeFacts, record: TaskRecord, configs: Pick<ConfigSource, 'read'>) {
@@ -62,9 +62,9 @@ export class TaskVolumes {
     this.#directory = taskDirectory(node, record.uid);
   }
 
-  /** What the container `cid` has to bind. Throws an Error that says what is wrong with the volume. */
+  /** Sets up a container's volumes and returns its bind mounts. Throws if a volume cannot be set up. */
   async mount(cid: string, mounts: readonly VolumeMount[]): Promise<BindMount[]> {
-    // What was bound for a start that was then put off.
+    // Remove mounts left by an earlier start attempt that was postponed.
     await this.release(cid);
     const bound: BindMount[] = [];
     for (const [index, mount] of mounts.entries()) {
@@ -74,18 +74,18 @@ export class TaskVolumes {
         mount.readOnly || isWrittenByAgent(volume) || (volume.persistentVolumeClaim?.readOnly ?? false);
       bound.push({ source, destination: mount.mountPath, readOnly });
     }
-    // What is mounted below another mount comes after it.
+    // Sort by path, so that nested mounts come after their parents.
     return bound.sort((a, b) => (a.destination < b.destination ? -1 : 1));
   }
 
-  /** Lets go of what was bound for a container that is no more. */
+  /** Removes the bind mounts of a deleted container. */
   async release(cid: string): Promise<void> {
     await removeTaskDirectory(containerDirectory(this.#directory, cid));
   }
 
   async #source({ name, subPath, readOnly }: VolumeMount, place: string): Promise<string> {
     const volume = this.#volume(name);
-    if (volume.foreign) throw new Error(`volume ${name}: nodes have no volumes of type ${volume.foreign}`);
+    if (volume.foreign) throw new Error(`volume ${name}: volume type ${volume.foreign} is not supported`);
     const fromNode = (wish: Pick<HostPathWish, 'path' | 'type'>): Promise<string> => {
       const allowed = this.#node.allowedHostPaths ?? [];
       return bindOpened(() => openHostPath({ ...wish, subPath, readOnly }, allowed), place);
@@ -105,7 +105,7 @@ export class TaskVolumes {
   #claimPath(claim: string): string {
     const path = this.#record.task.spec.claimPaths?.[claim];
     if (path !== undefined) return path;
-    throw new Error(`the volume of persistentvolumeclaim ${JSON.stringify(claim)} is not known`);
+    throw new Error(`no volume path is known for persistentvolumeclaim ${JSON.stringify(claim)}`);
   }
 
   #volume(name: string): Volume {
@@ -115,7 +115,10 @@ export class TaskVolumes {
     throw new Error(`the task has no volume named ${name}`);
   }
 
-  /** Brings the files the agent writes up to date; what cannot be read stays as it is. */
+  /**
+   * Updates ConfigMap, Secret, downward API and projected volumes in the background. A volume whose source
+   * cannot be read is left unchanged.
+   */
   refresh(): void {
     const { volumes = [] } = this.#record.task.spec;
     const access = hasApiAccess(this.#node, this.#record.task.spec) ? [apiAccessVolume] : [];
@@ -126,12 +129,12 @@ export class TaskVolumes {
     });
   }
 
-  /** Resolves when nothing is written any more. */
+  /** Resolves when any refresh in progress has finished. */
   async settled(): Promise<void> {
     await this.#refreshing;
   }
 
-  /** The data of a ConfigMap or Secret; throws an Error when it is not there and has to be. */
+  /** Returns the data of a ConfigMap or Secret. Throws if it does not exist and is not optional. */
   async config(kind: ConfigKind, name: string, optional = false): Promise<ConfigData> {
     const { apiAccess } = this.#node;
     if (kind === 'configMap' && name === rootCertificates && apiAccess) return apiAccess.rootCertificates;
@@ -140,7 +143,8 @@ export class TaskVolumes {
     const pin = pinsOf(metadata).get(`${kind.toLowerCase()}/${name}`);
     const id = `${kind}/${name}@${pin?.revision ?? ''}`;
     const known = this.#known.get(id);
-    // What it was at a revision stays so, and costs the API server more than what it is.
+    // Use the cache for a pinned revision: it never changes, and historical reads are expensive for the API
+    // server.
     if (known && pin) return known;
     try {
       const data = await this.#configs.read(kind, { namespace, name }, pin?.revision);
@@ -154,7 +158,9 @@ export class TaskVolumes {
     throw new Error(`${shownConfig(kind, name)} not found`);
   }
 
-  /** `own`: where the volume of its claim is. */
+  /**
+   * Sets up a volume and returns its directory. For a claim, `own` is the directory of its PersistentVolume.
+   */
   #make(volume: Volume, own?: string): Promise<string> {
     const known = this.#made.get(volume.name);
     if (known) return known;
@@ -178,11 +184,11 @@ export class TaskVolumes {
     const config: FileSources['config'] = (kind, of, optional) => this.config(kind, of, optional);
     const sources = { node: this.#node, record: this.#record, config };
     const files = await volumeFiles(volume, sources).catch(async (error: unknown) => {
-      // A task goes on with what it has, however long the API server is away.
+      // If files were written before, keep them for as long as the source cannot be read.
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // Only under way once at a time, but again whenever it is asked for.
+    // Only concurrent callers share a write. The next call refreshes the files again.
     this.#made.delete(name);
     return directory;
   }
@@ -205,7 +211,9 @@ export class TaskVolumes {
     return directory;
   }
 
-  /** What is there may be nobody's yet, or the group's of an earlier task. */
+  /**
+   * Applies fsGroup to a claim's volume, whose files may have no such group yet or that of an earlier task.
+   */
   async #giveClaimed({ persistentVolumeClaim: claim }: Volume, directory: string): Promise<string> {
     const { fsGroup, fsGroupChangePolicy } = this.#record.task.spec.securityContext ?? {};
     if (fsGroup !== undefined && !claim?.readOnly) await giveToGroup(directory, fsGroup, fsGroupChangePolicy);
@@ -217,13 +225,13 @@ export class TaskVolumes {
   }
 }
 
-/** Everybody may write there; with a group, what is written is that group's (`fsGroup`). */
+/** Makes a directory world-writable. With an `fsGroup`, new files in it inherit that group. */
 async function openTo(directory: string, group: number | undefined): Promise<void> {
   if (group !== undefined) await chown(directory, 0, group);
   await chmod(directory, group === undefined ? 0o777 : 0o2777);
 }
 
-/** Once: another agent may have mounted it before. */
+/** Mounts a tmpfs, unless an earlier call or agent process has already mounted one there. */
 async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
   const mounted = await mountsBelow(join(directory, '..'));
   if (mounted.includes(directory)) return;
@@ -237,7 +245,10 @@ async function mountTmpfs(directory: string, options: readonly string[]): Promis
   ]);
 }
 
-/** One file of a volume that the agent writes. Of an optional one that is not there an empty directory is shown, as in Kubernetes. */
+/**
+ * Bind-mounts a subPath of a ConfigMap, Secret or projected volume. A missing optional file becomes an empty
+ * directory, as in Kubernetes.
+ */
 async function bindProjected(
   volume: Volume,
   { directory, subPath, place }: { directory: string; subPath: string; place: string },

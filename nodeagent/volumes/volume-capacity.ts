@@ -1,7 +1,7 @@
 /**
- * Holds the volumes of claims to the size they were made for. They are directories, which have none of their own: what
- * is in them is measured once a minute, and tasks that may write to one with too much in it are evicted, as for an
- * empty volume over its `sizeLimit`. The data stay; a task that comes back has until the next look to make room.
+ * Enforces the capacity of local PersistentVolumes, which are plain directories without quotas. Usage is
+ * measured once a minute, and tasks that can write to an over-full volume are evicted, as for an emptyDir
+ * over its `sizeLimit`. The data is retained, and a restarted task has until the next check to free space.
  */
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
@@ -11,7 +11,7 @@ import { type Eviction, liveCid, type TaskRecord } from '../task/task-record.ts'
 import { writtenClaims } from './claim-users.ts';
 
 export interface MountedVolumes {
-  /** The volumes of this node, by the path of their directory. */
+  /** Returns the PersistentVolume whose directory has this path on the node. */
   volumeAt: (path: string) => PersistentVolume | undefined;
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
@@ -35,7 +35,7 @@ export async function enforceCapacity({ volumeAt, records, evict, signal }: Moun
   }
 }
 
-/** Of a task that runs. */
+/** Returns the claim volumes that a task can write to, or none if it has no live containers. */
 function writtenVolumes({
   uid,
   task,

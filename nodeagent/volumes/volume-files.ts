@@ -1,7 +1,4 @@
-/**
- * The files of volumes that the agent writes: ConfigMaps, Secrets, what a task is told of itself, and several of
- * them in one (`projected`).
- */
+/** Computes the files of ConfigMap, Secret, downward API and projected volumes. */
 import type { DownwardItem } from '../../api/kinds/tasks/task-downward.ts';
 import type { ProjectedSource, Projection, Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -14,16 +11,18 @@ import { type ProjectedFile, projectedFiles } from './projected-files.ts';
 export interface FileSources {
   node: NodeFacts;
   record: TaskRecord;
-  /** Throws an Error when the object is not there and has to be. */
+  /** Returns the data of a ConfigMap or Secret. Throws if it does not exist and is not optional. */
   config(kind: ConfigKind, name: string, optional?: boolean): Promise<ConfigData>;
 }
 
-/** Whether the agent writes its files; they cannot be written by anybody else. */
+/** Reports whether the agent generates the volume's files. Such volumes are read-only for containers. */
 export function isWrittenByAgent({ configMap, secret, downwardAPI, projected }: Volume): boolean {
   return [configMap, secret, downwardAPI, projected].some((source) => source !== undefined);
 }
 
-/** Secrets are in memory only. */
+/**
+ * Reports whether the volume contains Secrets, tokens or private keys, and so must be stored in memory only.
+ */
 export function holdsSecrets({ secret, projected }: Volume): boolean {
   const isSecret = projected?.sources.some(
     (source) => source.secret ?? source.serviceAccountToken ?? source.podCertificate,
@@ -31,13 +30,13 @@ export function holdsSecrets({ secret, projected }: Volume): boolean {
   return secret !== undefined || (isSecret ?? false);
 }
 
-/** Whether a task runs without what is to be in it. */
+/** Reports whether the volume has an optional ConfigMap or Secret source. */
 export function isOptional({ configMap, secret, projected }: Volume): boolean {
   if (projected) return projected.sources.some(({ configMap, secret }) => (configMap ?? secret)?.optional);
   return (configMap ?? secret)?.optional ?? false;
 }
 
-/** For who asks for a file that the volume does not have. */
+/** Returns the error message for a subPath that does not exist in the volume. */
 export function missingFile({ name, configMap, secret }: Volume, path: string): string {
   const file = JSON.stringify(path);
   if (configMap && !configMap.items) return `${shownConfig('configMap', configMap.name)} has no key ${file}`;
@@ -45,7 +44,7 @@ export function missingFile({ name, configMap, secret }: Volume, path: string): 
   return `volume ${JSON.stringify(name)} has no file ${file}`;
 }
 
-/** Throws an Error that says what is missing. */
+/** Returns a volume's files. Throws if a required object or key is missing. */
 export async function volumeFiles(volume: Volume, from: FileSources): Promise<ProjectedFile[]> {
   const { configMap, secret, downwardAPI, projected } = volume;
   const filesOf = async (
@@ -79,7 +78,7 @@ async function tokenFile(
   mode: number,
   { node, record }: FileSources,
 ): Promise<ProjectedFile> {
-  if (!node.apiAccess) throw new Error('this node has no tokens of service accounts');
+  if (!node.apiAccess) throw new Error('service account tokens are not available on this node');
   return { path, mode, content: Buffer.from(await node.apiAccess.token(record, wish)) };
 }
 
@@ -89,7 +88,8 @@ async function certificateFiles(
   { node, record }: FileSources,
 ): Promise<ProjectedFile[]> {
   if (!podCertificate && !clusterTrustBundle) return [];
-  if (!node.certificates) throw new Error('this node has no certificates for tasks');
+  if (!node.certificates)
+    throw new Error('podCertificate and clusterTrustBundle volumes are not available on this node');
   if (clusterTrustBundle) {
     const { path, signerName, optional = false } = clusterTrustBundle;
     const pem = await node.certificates.root(record, signerName).catch((error: unknown) => {
@@ -121,7 +121,7 @@ function downwardFiles(
   });
 }
 
-/** What two sources put at one path, the later of them wins. */
+/** Deduplicates files by path. The last source wins. */
 function lastOfEach(files: readonly ProjectedFile[]): ProjectedFile[] {
   return [...new Map(files.map((file) => [file.path, file])).values()];
 }

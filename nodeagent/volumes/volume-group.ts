@@ -1,10 +1,10 @@
 /**
- * `fsGroup` of a volume that has been used before: all its files come to belong to a group of the task's, which may read
- * and write them and owns what is made in them (set-group-id on directories). Owners and modes are those of the file
- * system: containers with users of their own see them through an idmapped mount.
+ * Applies `fsGroup` to an existing volume: sets the group of all files, makes them group-readable and
+ * writable, and sets the setgid bit on directories. These are on-disk IDs; containers with a user namespace
+ * see them through an idmapped mount.
  *
- * Invariant: links are never followed, since others may write to the volume meanwhile; the top comes last, so that one
- * which is right (`OnRootMismatch`) stands for all below it, also after a walk that was cut short.
+ * Invariant: symlinks are never followed, because other tasks may write to the volume concurrently. The root
+ * is changed last, so `OnRootMismatch` can trust a matching root even after an interrupted walk.
  */
 import type { Stats } from 'node:fs';
 import { type FileHandle, lchown, readdir } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { hasCode } from './system-errors.ts';
 const fileBits = 0o660;
 const directoryBits = 0o2770;
 const keepsOwner = -1;
-/** Each level is an open directory of the agent's. */
+/** The maximum directory depth, because the agent holds one file descriptor per level. */
 const maxDepth = 1000;
 
 export async function giveToGroup(
@@ -34,7 +34,7 @@ export async function giveToGroup(
 
 async function giveTree(directory: FileHandle, group: number, depth: number): Promise<void> {
   if (depth > maxDepth)
-    throw new Error(`a volume with fsGroup has more than ${maxDepth} levels of directories`);
+    throw new Error(`cannot apply fsGroup: the volume has more than ${maxDepth} levels of directories`);
   for (const entry of await readdir(handlePath(directory), { withFileTypes: true })) {
     try {
       if (!entry.isDirectory() && !entry.isFile()) {
@@ -46,7 +46,7 @@ async function giveTree(directory: FileHandle, group: number, depth: number): Pr
         child.close(),
       );
     } catch (error) {
-      // Somebody removed or replaced it since the directory was read.
+      // Ignore an entry that was removed or replaced after the directory was listed.
       if (!hasCode(error, 'ENOENT', 'ELOOP', 'ENOTDIR')) throw error;
     }
   }

@@ -243,7 +243,7 @@ describe('hands on a running task', () => {
     const answers = await Promise.all([1, 2, 3].map(async () => (await fetch(`http://${open}/`)).text()));
     expect(new Set(answers)).toEqual(new Set([expect.stringMatching(/^hello from hello-\d-\d\n$/)]));
     await expect(fetch(`http://${closed}/`)).rejects.toThrow();
-    await eventually('it says why', () => errors.includes('nothing answers on port 81'));
+    await eventually('it says why', () => errors.includes('failed to connect to port 81'));
     forward.kill('SIGINT');
     expect((await forward).exitCode).toBe(130);
   });

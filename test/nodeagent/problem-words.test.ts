@@ -12,7 +12,7 @@ it.each([
   ],
   [
     'runc create failed: unable to start container process: error during container init: error mounting "/run/g/c/8b-0-2/mounts/0" to rootfs at "/etc/passwd": mount /proc/self/fd/7:/etc/passwd (via /proc/self/fd/12), flags: 0x5006: not a directory',
-    'nothing can be mounted over /etc/passwd of the container: not a directory (cannot mount a directory onto a file, or a file onto a directory)',
+    'failed to mount a volume at /etc/passwd in the container: not a directory (cannot mount a directory onto a file, or a file onto a directory)',
   ],
   ['unable to get oom kill count', 'the memory limit is too low for the container to start'],
   [`ENOSPC: no space left on device, mkdir '/var/lib/gantry/volumes/1'`, 'ENOSPC: no space left on device'],

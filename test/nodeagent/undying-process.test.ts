@@ -31,7 +31,7 @@ it('a container that cannot be killed stays known', async () => {
   leave('run/c/stuck');
   const place = { rootDirectory: directory, runDirectory: join(directory, 'run') };
   const runtime = new OciRuntime({ ...place, logger: silentLogger, runc: 'false' });
-  await expect(runtime.delete('stuck')).rejects.toThrow('cannot be killed');
+  await expect(runtime.delete('stuck')).rejects.toThrow('failed to kill container stuck');
   expect(await runtime.list()).toEqual(['stuck']);
 });
 
@@ -43,7 +43,7 @@ it('a plain process that cannot be killed is given up after a while, and stays k
   const outcome = runtime.delete('stuck').catch((error: Error) => error.message);
   await vi.waitFor(async () => {
     await clock.advance(5000);
-    expect(await Promise.race([outcome, undefined])).toContain('cannot be killed');
+    expect(await Promise.race([outcome, undefined])).toContain('is still running after SIGKILL');
   }, patience);
   expect(await runtime.list()).toContain('stuck');
 });

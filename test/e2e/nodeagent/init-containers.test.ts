@@ -45,7 +45,7 @@ describe('init containers', () => {
     const initContainers = [init('broken', 'exit 7')];
     await agent.create('broken', { command: ['true'] }, { initContainers, restartPolicy: 'Never' });
     const { status } = await agent.over('broken');
-    expect(status).toMatchObject({ phase: 'Failed', message: 'a container ended with exit code 7' });
+    expect(status).toMatchObject({ phase: 'Failed', message: 'a container exited with code 7' });
     expect(status.containerStatuses?.[0]?.state.terminated?.reason).toBe('ContainerNotStarted');
     await agent.delete('broken');
   });
