@@ -1,4 +1,4 @@
-/** A file that the user has named. */
+/** Reads a file named by the user. Throws ApiError BadRequest if it cannot be read. */
 import { readFile } from 'node:fs/promises';
 import { ApiError } from '../api/meta/api-error.ts';
 

@@ -1,4 +1,4 @@
-/** How an operation reports a problem that does not stop it. */
+/** The callback through which an operation reports a non-fatal problem. */
 
-/** The message has no `warning:` prefix and no line break. */
+/** Receives a warning message, without a `warning:` prefix or a line break. */
 export type WarningHandler = (message: string) => void;

@@ -1,21 +1,25 @@
 /**
- * The objects a command line names: `jobs,tasks`, `job web api`, `job/web task/web-0-0`. What is parsed
- * here goes into request paths, so names are checked first.
+ * Parses the objects named on a command line: `jobs,tasks`, `job web api` or `job/web task/web-0-0`. Names
+ * are validated here, because they become part of request paths.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { ApiResource, Discovery } from './discovery.ts';
 
-/** One resource, and the objects of it that are meant; no names means all of them. */
+/** A resource and the names of the selected objects. An empty list selects all objects. */
 export interface Target {
   resource: ApiResource;
   names: string[];
 }
 
-/** Throws UsageError on a mix of forms, ApiError on unknown types and impossible names. */
+/**
+ * Parses the arguments into targets. Throws UsageError if `TYPE NAME` and `TYPE/NAME` are mixed, and ApiError
+ * for an unknown type or an invalid name.
+ */
 export async function parseTargets(args: readonly string[], discovery: Discovery): Promise<Target[]> {
   const [first, ...rest] = args;
-  if (first === undefined) throw new UsageError('say which resources: a type (jobs), TYPE NAME or TYPE/NAME');
+  if (first === undefined)
+    throw new UsageError('specify which resources: a type (jobs), TYPE NAME or TYPE/NAME');
   if (args.every((arg) => arg.includes('/'))) return pairs(args, discovery);
   if (first.includes('/'))
     throw new UsageError('name objects as TYPE NAME… or as TYPE/NAME…, not both in one command');
@@ -39,7 +43,10 @@ async function pairs(args: readonly string[], discovery: Discovery): Promise<Tar
   return targets;
 }
 
-/** A name becomes one segment of a path: nothing in it may end the segment or climb. */
+/**
+ * Throws ApiError BadRequest unless the name is safe as one URL path segment, with no separators or path
+ * traversal.
+ */
 export function checkName(name: string): void {
   const problem =
     name === ''
@@ -53,5 +60,5 @@ export function checkName(name: string): void {
 function forbiddenCharacter(name: string): string | undefined {
   const found = /[/%\s?#\\]|[^\x20-\x7e]/u.exec(name)?.[0];
   if (found === undefined) return undefined;
-  return `may not contain ${JSON.stringify(found)}: want lower case letters, digits, - or .`;
+  return `may not contain ${JSON.stringify(found)}; use lower case letters, digits, - or .`;
 }

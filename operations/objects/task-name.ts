@@ -29,7 +29,7 @@ export interface NamespaceScope {
 
 export interface ObjectReference {
   group?: string;
-  /** Absent: the name is that of a task or of a job. */
+  /** If unset, the name refers to a task or a job. */
   kind?: string;
   name: string;
   /** The reference as the user wrote it, for error messages. */
@@ -38,7 +38,10 @@ export interface ObjectReference {
 
 const expectedForms = 'name a task, task/NAME, job/NAME, deploy/NAME or svc/NAME';
 
-/** A Pod is a task in another form: people who come from kubectl write `pod/web-0-0`. */
+/**
+ * Returns whether the kind is Task or Pod. A Pod is a view of a task, so kubectl users can write
+ * `pod/web-0-0`.
+ */
 export function isTaskKind(kind: string): boolean {
   return kind === Task.kind || kind === names.Pod.kind;
 }
@@ -47,8 +50,8 @@ type Selecting = Deployment | ReplicaSet | StatefulSet | DaemonSet;
 const selectingKinds: readonly Resource<Selecting>[] = [Deployment, ReplicaSet, StatefulSet, DaemonSet];
 
 /**
- * Label selector of all tasks of a job, a framework or a Deployment, or behind a service. Undefined for other kinds. Throws ApiError NotFound when a
- * service names its endpoints itself.
+ * Returns the label selector for the tasks of a job, Mesos framework, Kubernetes workload or Service, or
+ * undefined for other kinds. Throws ApiError NotFound for a Service without a selector.
  */
 export async function tasksSelector(
   kind: string,
@@ -83,7 +86,7 @@ export async function parseReference(text: string, discovery: Discovery): Promis
   return { group, kind, name: second, text };
 }
 
-/** `findTask` for a reference that is not parsed yet. */
+/** Parses a reference such as `job/web`, and resolves it to a task name with `findTask`. */
 export async function taskNamed(
   text: string,
   scope: NamespaceScope & { discovery: Discovery },
@@ -93,9 +96,9 @@ export async function taskNamed(
 }
 
 /**
- * The name of the task that the reference stands for. For a workload or a service, that is its first task in the first of
- * `phases` that has one; ready tasks are preferred and terminating ones are skipped.
- * Throws UsageError for kinds without tasks, and ApiError NotFound if no task matches.
+ * Resolves a reference to a task name. For a workload or a Service, picks its first task in the earliest of
+ * `phases` that has one, preferring ready tasks and skipping terminating ones. Throws UsageError for kinds
+ * without tasks, and ApiError NotFound if no task matches.
  */
 export async function findTask(
   { kind, name, text }: ObjectReference,
@@ -141,7 +144,7 @@ async function firstTask(
   return undefined;
 }
 
-/** By index and attempt, as numbers: web-2-0 before web-10-0. */
+/** Compares task names with numeric ordering, so that web-2-0 sorts before web-10-0. */
 export function byName(left: Task, right: Task): number {
   return left.metadata.name.localeCompare(right.metadata.name, 'en', { numeric: true });
 }

@@ -1,15 +1,21 @@
-/** Whether a write has changed anything, by the object as it was read before and as the write gave it back. */
+/** Determines whether a patch changed an object, by comparing the object before and after the write. */
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Patch } from '../../client/client.ts';
 
-/** Another resourceVersion says little: a controller may have written the status in between. */
+/**
+ * Returns whether the patch was a no-op. A new resourceVersion alone is not a change, because a controller
+ * may have updated the status concurrently.
+ */
 export function isUnchanged(before: KubeObject, after: KubeObject, patch: Patch): boolean {
   if (before.metadata.resourceVersion === after.metadata.resourceVersion) return true;
   return !mayTouchStatus(patch) && isDeepStrictEqual(apartFromStatus(before), apartFromStatus(after));
 }
 
-/** Then nobody can tell who has changed it. */
+/**
+ * Returns whether the patch may modify the status. If so, a status change cannot be attributed to a
+ * controller.
+ */
 function mayTouchStatus(patch: Patch): boolean {
   return patch.type === 'json' || 'status' in patch.body;
 }

@@ -1,6 +1,7 @@
 /**
- * What the API server would store, by dry runs: filled in and checked, and nothing kept. Namespaces and priority
- * classes that come with the manifest are not there for the server yet: what needs them is tried without, and gets them back.
+ * Uses server-side dry runs to get the defaulted and validated form of objects without storing them.
+ * Namespaces and priority classes from the same manifest do not exist on the server yet, so references to
+ * them are removed for the dry run and restored afterwards.
  */
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resources.ts';
@@ -12,13 +13,13 @@ import type { LiveCell } from '../live-cell.ts';
 
 type Json = Record<string, unknown>;
 
-/** As `gantry apply` asks: a misspelt field is refused. */
+/** Strict validation rejects unknown fields, as `gantry apply` does. */
 const parameters = { dryRun: true, fieldValidation: 'Strict' } as const;
 
 export class DryRuns {
   readonly #client: Client;
   readonly #namespaces: ReadonlySet<string>;
-  /** Values by name. */
+  /** The values of the manifest's new priority classes, by name. */
   readonly #classes: ReadonlyMap<string, unknown>;
 
   constructor(client: Client, wanted: readonly WantedObject[], live: LiveCell) {
@@ -36,7 +37,7 @@ export class DryRuns {
     );
   }
 
-  /** As `gantry apply` would do it. */
+  /** Returns the result that `gantry apply` would have for the object. */
   async apply(wanted: WantedObject): Promise<Applied> {
     const { resource, object } = wanted;
     try {
@@ -70,14 +71,17 @@ export class DryRuns {
     return isNowhere ? { ...stored, metadata: { ...stored.metadata, ...own } } : stored;
   }
 
-  /** A copy without the classes nobody has yet. */
+  /** Returns a copy of the object without references to priority classes that do not exist yet. */
   #without<T>(object: T): T {
     const isNew = (key: string, value: unknown): boolean =>
       key === 'priorityClassName' && this.#classes.has(value as string);
     return JSON.parse(JSON.stringify(object), (key, value) => (isNew(key, value) ? undefined : value));
   }
 
-  /** The classes, and in tasks and Pods what they are worth. */
+  /**
+   * Restores the removed priority class names in a dry run's result. In tasks and Pods, also sets the class's
+   * priority value.
+   */
   #putBack(stored: object, asked: object, path = ''): void {
     const target = stored as Json;
     for (const [key, value] of Object.entries(asked)) {

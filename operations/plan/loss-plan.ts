@@ -1,6 +1,7 @@
 /**
- * `gantry plan drain` and `gantry plan lose`: where the tasks of nodes would go if these were drained, or gone.
- * Their tasks are taken as made anew, and decided by the scheduler's code on a copy of the cell without them.
+ * Implements `gantry plan drain` and `gantry plan lose`, which predict where tasks would go if their nodes
+ * were drained or lost. The scheduler's code places replacement tasks on a copy of the cluster without those
+ * nodes.
  */
 
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
@@ -20,9 +21,9 @@ import type { WarningHandler } from '../warnings.ts';
 
 export interface LossOptions extends ProfileFlags {
   client: Client;
-  /** A drain keeps to disruption budgets; a loss asks nobody. */
+  /** A drain respects disruption budgets, whereas a node loss does not. */
   kind: 'drain' | 'lose';
-  /** Names of nodes, and `label=value` for all nodes that have it. */
+  /** Node names, or `label=value` to select all nodes with that label. */
   targets: readonly string[];
   onWarning: WarningHandler;
 }
@@ -60,13 +61,16 @@ export async function planLoss(options: LossOptions): Promise<LossPlan> {
 }
 
 export interface DrainTroubles {
-  /** The tasks that could go nowhere else, each with why. */
+  /** The tasks that fit on no other node, each with the reason. */
   homeless: { task: string; why: string }[];
-  /** Of each service that would be away for a while, a sentence. */
+  /** One sentence for each service that would have downtime. */
   gaps: string[];
 }
 
-/** If the node was drained; none for those who may not read the cell. */
+/**
+ * Predicts the problems that draining the node would cause. Returns none if the user may not read the whole
+ * cluster.
+ */
 export async function drainTroubles(
   client: Client,
   node: string,
@@ -83,7 +87,10 @@ export async function drainTroubles(
   return { homeless, gaps: gapsOf(cell, gone, ours) };
 }
 
-/** Services that serve only on these nodes and get no stand-ins. Of those that fit nowhere else, worse is said. */
+/**
+ * Lists the services that would have downtime, because they run only on these nodes and cannot surge.
+ * Services that fit on no other node are omitted, because that is reported separately.
+ */
 function gapsOf(
   { jobs, tasks }: LiveCell,
   gone: ReadonlySet<string>,
@@ -98,18 +105,23 @@ function gapsOf(
     const key = keyOf(job);
     if (job.spec.type !== 'Service' || !here.has(key) || elsewhere.has(key) || !moving.has(key)) return [];
     const why = whyNoStandIn(job);
-    return why === undefined ? [] : [`job ${key} runs nowhere else, and moves without a stand-in: ${why}`];
+    return why === undefined
+      ? []
+      : [`job ${key} runs on no other node, and will be unavailable while it moves: ${why}`];
   });
 }
 
-/** The tasks of the nodes that would have to go, and what would become of those that are made anew. */
+/**
+ * Returns the tasks that would be removed from the nodes, and the scheduler's decisions on their
+ * replacements.
+ */
 function withoutNodes(
   cell: LiveCell & { profile: Profile },
   gone: ReadonlySet<string>,
 ): { lost: Task[]; ours: PlannedTask[] } {
   const isLost = ({ spec, status }: Task): boolean =>
     gone.has(spec.nodeName ?? '') && !isTerminal(status.phase);
-  // They are their node's: none of them goes elsewhere, and a drain leaves them.
+  // Ignore tasks of PerNode jobs: they never move to another node, and a drain does not evict them.
   const ofNodes = new Set(cell.jobs.filter(({ spec }) => spec.type === 'PerNode').map(keyOf));
   const lost = cell.tasks.filter(
     (task) => isLost(task) && !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`),
@@ -131,21 +143,24 @@ function nodesOf(nodes: readonly Node[], target: string): string[] {
   if (found.length > 0) return found;
   throw new ApiError(
     'NotFound',
-    value === undefined ? `nodes "${target}" not found` : `no node has ${target}`,
+    value === undefined ? `nodes "${target}" not found` : `no node has the label ${target}`,
   );
 }
 
-/** By its job, its reservation or another controller. */
+/** Returns whether a job, a reservation or another controller would recreate the task. */
 function isMadeAnew(task: Task): boolean {
   return task.spec.job !== undefined || controllerOf(task) !== undefined;
 }
 
-/** As its job would make it again. */
+/** Returns the unscheduled replacement that the task's controller would create. */
 function madeAnew(task: Task): Task {
   return { ...unbound(task), metadata: { ...task.metadata, uid: `plan/${task.metadata.uid}` } };
 }
 
-/** What disruption budgets make of a drain: those that can spare fewer tasks at once than it would end. */
+/**
+ * Describes the disruption budgets that would slow down or block a drain, because they allow fewer
+ * disruptions than it needs.
+ */
 function heldBack({ jobs, podBudgets }: LiveCell, ending: readonly Task[]): string[] {
   const ofJobs = jobs.flatMap((job) => {
     const budget = disruptionBudget(job);
@@ -163,7 +178,7 @@ function heldBack({ jobs, podBudgets }: LiveCell, ending: readonly Task[]): stri
   return [...ofJobs, ...selecting].flatMap(({ name, allowed, isOurs }) => {
     const count = ending.filter(isOurs).length;
     if (count <= allowed) return [];
-    const pace = allowed === 0 ? 'none may go now' : `${allowed} may go at a time`;
+    const pace = allowed === 0 ? 'allows no evictions now' : `allows evicting ${allowed} at a time`;
     return [`${name} has ${count} ${count === 1 ? 'task' : 'tasks'} there, and ${pace}`];
   });
 }

@@ -1,9 +1,10 @@
 /**
- * `gantry plan`: what a manifest's tasks would become. The API server fills in and checks its objects (dry runs:
- * nothing is stored), the scheduler's core places the tasks on a fork of the cell as it would then be.
+ * Implements `gantry plan`, which predicts where a manifest's tasks would run. Server-side dry runs default
+ * and validate the objects, and the scheduler's code places the tasks on a copy of the cluster.
  *
- * Of a cron job one run is planned, of a workflow the steps that wait for no other, of Kubernetes' workloads the jobs that
- * would keep them. A user who may not read the whole cluster gets the validation and the number of tasks, without placement.
+ * The plan covers one run of a cron job, the workflow steps that have no dependencies, and the jobs that back
+ * Kubernetes workloads. A user who may not read the whole cluster gets validation and task counts, but no
+ * placement.
  */
 
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
@@ -85,7 +86,7 @@ export interface PlacementPlan extends TaskCounts {
   queued: number;
 }
 
-/** For a user who lacks permission to read the whole cluster. */
+/** The plan for a user who may not read the whole cluster: task counts, without placement. */
 export interface PlanWithoutPlacement extends TaskCounts {
   placementPlanned: false;
   tasks: Task[];
@@ -95,7 +96,7 @@ export type ManifestPlan = PlacementPlan | PlanWithoutPlacement;
 
 const Pod = resource<KubeObject>(names.Pod);
 
-/** Kinds that decide where tasks go, and those that make tasks. */
+/** The kinds that create tasks or affect their placement. */
 const plannedKinds: readonly Resource<KubeObject>[] = [
   Namespace,
   PriorityClass,
@@ -185,7 +186,7 @@ function isKindOf({ kind, apiVersion }: KubeObject): (resource: Resource<KubeObj
   return (resource) => resource.kind === kind && resource.apiVersion === apiVersion;
 }
 
-/** The manifest's objects as they would be stored. */
+/** The manifest's objects, as the API server would store them. */
 class Planned {
   readonly #applied: Applied[] = [];
 
@@ -199,7 +200,7 @@ class Planned {
       .filter((object) => isKindOf(object)(resource));
   }
 
-  /** Of tasks and Pods that no job makes. */
+  /** Returns the changes for standalone tasks and Pods, which belong to no job. */
   singleTasks(): TaskChange[] {
     return this.#applied.flatMap(({ before, object }) => {
       const isPod = isKindOf(object)(Pod);
@@ -216,7 +217,10 @@ function withOwnUid(task: Task): Task {
   return { ...task, metadata: { ...task.metadata, uid: `plan/${keyOf(task)}` } };
 }
 
-/** Of those that are there already, nothing comes. */
+/**
+ * Returns the jobs that the manifest's cron jobs and workflows would create first, except jobs that already
+ * exist.
+ */
 async function jobsToCome(
   dryRuns: DryRuns,
   manifest: Planned,

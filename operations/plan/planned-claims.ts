@@ -1,10 +1,13 @@
-/** The claims that planned tasks would find: those of their manifest, and those their jobs would make for them. */
+/** Predicts the PersistentVolumeClaims that jobs would create for their planned tasks. */
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { type Job, PersistentVolumeClaim, type Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
-/** One of each template is made by the server (dry run), for its defaults; the others differ in name. */
+/**
+ * Returns the missing claims. One claim per template is created with a dry run to get the defaults, and the
+ * rest are copies with other names.
+ */
 export async function claimsToCome(
   dryRuns: DryRuns,
   jobs: readonly Job[],

@@ -1,6 +1,7 @@
 /**
- * The tasks that a change of jobs would make and end. What is planned is the end of the change: tasks of an
- * older template are gone, the others stay where they are. Of a job in a queue, only what its queue would let in.
+ * Predicts the tasks that applying jobs would create and terminate. The prediction is the final state of the
+ * rollout: tasks with an old template are replaced, and the others stay where they are. For a queued job,
+ * only the tasks that its queue would admit are created.
  */
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -19,22 +20,24 @@ import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
 import { readQueueView } from '../why/queue-view.ts';
 import type { DryRuns } from './dry-runs.ts';
 
-/** What applying one object would do to tasks. */
+/** The effect on tasks of applying one object. */
 export interface TaskChange {
   created: Task[];
-  /** Tasks of an older template, and of indexes that are no longer wanted. */
+  /**
+   * The tasks that would terminate, because their template is outdated or their index is no longer needed.
+   */
   ended: Task[];
-  /** How many stay as they are. */
+  /** The number of tasks that stay unchanged. */
   kept: number;
-  /** How many its queue would not let in. */
+  /** The number of new tasks that the queue would not admit yet. */
   queued: number;
 }
 
-/** As they would be stored. */
+/** The planned jobs and queues, as the API server would store them, and the cluster's current state. */
 export interface PlannedJobs {
   jobs: readonly Job[];
   queues: readonly Queue[];
-  /** Those there are. */
+  /** The existing tasks. */
   tasks: readonly Task[];
   nodes: readonly Node[];
 }
@@ -55,7 +58,10 @@ export async function changesOfJobs(
   return changes;
 }
 
-/** The same for a user who cannot read nodes and queues: queues are assumed to admit every task, and PerNode jobs are left out. */
+/**
+ * Like `changesOfJobs`, for a user who cannot read nodes and queues. Queues are assumed to admit every task,
+ * and PerNode jobs are omitted.
+ */
 export async function changesWithoutCluster(
   dryRuns: DryRuns,
   { jobs, tasks }: Pick<PlannedJobs, 'jobs' | 'tasks'>,
@@ -66,7 +72,10 @@ export async function changesWithoutCluster(
   return changes;
 }
 
-/** Of tasks without a job, only those that their queue would release now are created. */
+/**
+ * Applies queue limits to standalone tasks. Tasks that their queue would not release now count as queued
+ * instead of created.
+ */
 export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
   const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));
   if (waiting.length === 0) return [...changes];
@@ -79,7 +88,10 @@ export async function afterQueues(client: Client, changes: readonly TaskChange[]
   });
 }
 
-/** What queues would let these jobs have, beside those that are there. By key. */
+/**
+ * Returns the number of tasks that the queues would admit for each job, keyed by `namespace/name`, taking
+ * existing jobs into account.
+ */
 async function admittedTasks(
   client: Client,
   { jobs, queues }: Pick<PlannedJobs, 'jobs' | 'queues'>,
@@ -100,7 +112,7 @@ async function admittedTasks(
   );
 }
 
-/** Those there are, but for those that are planned. */
+/** Merges planned objects into the live ones. A planned object replaces the live object of the same name. */
 export function replaced<T extends KubeObject>(live: readonly T[], planned: readonly T[]): T[] {
   const isPlanned = new Set(planned.map(keyOf));
   return [...live.filter((object) => !isPlanned.has(keyOf(object))), ...planned];
@@ -138,7 +150,7 @@ async function changeOfJob(
   return { created, ended, kept: running, queued: needed.length - indexes.length };
 }
 
-/** The indexes it is to have tasks at; of a job of type PerNode, with their nodes. */
+/** Returns the job's desired task indexes. For a PerNode job, each index maps to its node. */
 function placesFor(
   job: Job,
   mine: readonly Task[],
@@ -152,7 +164,10 @@ function indexOf({ metadata }: Pick<Task, 'metadata'>): number {
   return Number(metadata.labels?.[taskIndexLabel]);
 }
 
-/** One is made by the server (dry run), for its defaults and priority; the others differ in index and name. */
+/**
+ * Returns the tasks that the job would create. One is created with a dry run to get the defaults and
+ * priority, and the rest are copies with other indexes and names.
+ */
 async function tasksOf(
   dryRuns: DryRuns,
   job: Job,
@@ -164,11 +179,12 @@ async function tasksOf(
   for (const task of mine)
     attempts.set(indexOf(task), Math.max(attempts.get(indexOf(task)) ?? 0, task.spec.attempt ?? 0));
   const attemptOf = (index: number): number => (attempts.get(index) ?? -1) + 1;
-  // Only the controllers may say which queue a task is in.
+  // Omit the queue, because only controllers may assign a task to a queue.
   const { queue: _queue, ...spec } = job.spec;
   const action = { type: 'create', index: first, attempt: attemptOf(first), failures: 0 } as const;
   const draft = taskDraft({ ...job, spec }, action);
-  // With an identity, the task that it replaces has its name.
+  // In a job with `spec.identity`, the task being replaced still has this name, so the dry run uses a
+  // generated name.
   const { name: _taken, ...nameless } = draft.metadata;
   const metadata = job.spec.identity ? { ...nameless, generateName: 'plan-' } : draft.metadata;
   const model = outsideQueue(await dryRuns.create(Task, { ...draft, metadata }));

@@ -1,6 +1,7 @@
 /**
- * `gantry plan rebalance` and `gantry rebalance`: moves that make the cell better, decided by the scheduler's code on a
- * copy of it. They are made one at a time, and each is decided anew on the cell as it is then.
+ * Implements `gantry plan rebalance` and `gantry rebalance`. The scheduler's code finds task moves that
+ * improve placement, on a copy of the cluster. Moves are made one at a time, and the plan is recomputed from
+ * the current state after each.
  */
 
 import { isLeaving, placeKeyOf, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
@@ -28,7 +29,9 @@ export interface RebalanceRequest extends ProfileFlags {
   client: Client;
   objectives: readonly ObjectiveName[];
   atMost: number;
-  /** Also tasks that end before others take their places, within disruption budgets. */
+  /**
+   * Whether to also move tasks that terminate before their replacement is ready, within disruption budgets.
+   */
   allowGaps: boolean;
   onWarning: WarningHandler;
 }
@@ -36,7 +39,7 @@ export interface RebalanceRequest extends ProfileFlags {
 export interface RebalanceRun extends RebalanceRequest {
   clock: Clock;
   signal: AbortSignal;
-  /** For each move. */
+  /** The timeout for each move. */
   timeoutMs: number;
   /** Called after each attempted move. */
   onMove: (outcome: MoveOutcome) => void;
@@ -53,7 +56,7 @@ export interface RebalancePlan {
 
 export interface RebalanceResult {
   moved: number;
-  /** How many tasks were to move and did not. */
+  /** The number of moves that failed. */
   failed: number;
   held: HeldBack[];
 }
@@ -75,11 +78,11 @@ async function movesNow(
 export interface HeldBack {
   job: string;
   why: string;
-  /** What the first of its moves would bring. */
+  /** The benefit that the job's first move would have. */
   gain: string;
 }
 
-/** Services whose moves would gain something, and are not made for their gaps. */
+/** Lists the services whose moves would help, but are skipped because they would cause downtime. */
 async function heldBack(request: RebalanceRequest): Promise<HeldBack[]> {
   if (request.allowGaps) return [];
   // The caller has already received the same warnings.
@@ -97,14 +100,14 @@ async function heldBack(request: RebalanceRequest): Promise<HeldBack[]> {
   });
 }
 
-/** Changes nothing. */
+/** Returns the moves that `rebalance` would make, without changing anything. */
 export async function planRebalance(request: RebalanceRequest): Promise<RebalancePlan> {
   return { moves: await movesNow(request), held: await heldBack(request) };
 }
 
 export async function rebalance(run: RebalanceRun): Promise<RebalanceResult> {
   const { atMost, signal } = run;
-  /** They would not move: the others go on without them. */
+  /** Tasks whose move failed. They are excluded from later planning. */
   const staying = new Set<string>();
   let made = 0;
   while (made < atMost && !signal.aborted) {
@@ -130,11 +133,15 @@ async function carryOut(run: RebalanceRun, move: Move): Promise<MoveOutcome> {
     return { move, moved: false, problem: messageOf(error) };
   }
   const node = await arrival(run, task);
-  if (node === undefined) return { move, moved: false, problem: 'no other was ready in its place in time' };
+  if (node === undefined)
+    return { move, moved: false, problem: 'its replacement did not become ready in time' };
   return { move, moved: true, node, durationMs: clock.monotonicMs() - startMs };
 }
 
-/** Where its successor serves, once the task itself has been told to end; undefined when it was given up. */
+/**
+ * Waits until the task is terminating and its replacement is serving, and returns the replacement's node.
+ * Returns undefined if the move was abandoned or timed out.
+ */
 async function arrival(
   { client, clock, signal, timeoutMs }: RebalanceRun,
   { metadata: { namespace = '', uid }, spec: { job = '', index } }: Task,

@@ -1,4 +1,4 @@
-/** The Jobs that Kubernetes' workloads of a manifest would be kept by, as their controllers would write them. */
+/** Predicts the Gantry Jobs that the controllers would create for a manifest's Kubernetes workloads. */
 import { isDeepStrictEqual } from 'node:util';
 import { workloadAnnotation } from '../../api/kinds/names.ts';
 import { BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources.ts';
@@ -11,12 +11,15 @@ import { jobNamesOf, jobSpecOf, podHashLabel, revisionLabel } from '../../contro
 import { allGiveNetworks } from '../../controllers/workloads/surroundings.ts';
 import type { DryRuns } from './dry-runs.ts';
 
-/** What keeps pods running; a DaemonSet does not say how many. */
+/** A workload with a pod template. A DaemonSet has no `replicas`. */
 interface Replicated extends KubeObject {
   spec: { replicas?: number; template: PodTemplate };
 }
 
-/** Jobs that run to their end are not changed by another manifest: they are left out when they are there. */
+/**
+ * Returns the Job for each workload. An existing batch/v1 Job is skipped, because applying it again does not
+ * change its tasks.
+ */
 export async function jobsOfWorkloads(
   dryRuns: DryRuns,
   workloads: readonly KubeObject[],
@@ -49,7 +52,10 @@ function specOf(workload: KubeObject, haveNetworks: boolean): Draft<Job>['spec']
     : spec;
 }
 
-/** Its pods stay where their template stays. */
+/**
+ * Returns the existing Job with the new replica count and template. An equivalent template is left as it is,
+ * so that its pods are not counted as replaced.
+ */
 function changed(known: Job, { spec }: Job): Job {
   const isSame = isDeepStrictEqual(unversioned(spec.template), unversioned(known.spec.template));
   const template = isSame ? known.spec.template : spec.template;

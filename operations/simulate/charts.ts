@@ -1,4 +1,4 @@
-/** The samples of a simulation as CSV or as an SVG chart. */
+/** Renders a simulation's samples as CSV or as an SVG chart. */
 import { basename } from 'node:path';
 import { samplesAsCsv, samplesAsSvg } from '../../scheduler/sim/chart.ts';
 import type { SimOptions, Simulation } from './simulate.ts';

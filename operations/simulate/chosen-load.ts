@@ -1,4 +1,4 @@
-/** The load that `gantry sim` is told to replay: a trace in a file, or one that is made up. */
+/** Selects the workload that `gantry sim` replays: a trace file or a synthetic load. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
 import { lastHours, parseTrace, type SimTask } from '../../scheduler/sim/trace.ts';
@@ -6,9 +6,12 @@ import { readTextFile } from '../text-file.ts';
 
 export interface LoadChoice {
   traceFile?: string;
-  /** A made-up load, by the word that `--load` has for it. */
+  /** The name of a synthetic load, as passed to `--load`. */
   load?: string;
-  /** Of made-up load; of a trace its last ones, or all of it. */
+  /**
+   * The duration of a synthetic load. For a trace file, only its last hours are used; the default is the
+   * whole trace.
+   */
   hours?: number;
   cores: number;
   seed: number;
@@ -21,7 +24,9 @@ export interface NamedLoad {
 
 export const usualHours = 6;
 
-/** Where machines fail: the share that never arrives, and how long the others live in the mean. */
+/**
+ * The machine failure model: the fraction of machines that never join, and the mean lifetime of the others.
+ */
 export const failures = { lostArrivals: 0.1, lifeSeconds: 24 * 3600 };
 
 const byWord = new Map<string, Load>([
@@ -31,7 +36,10 @@ const byWord = new Map<string, Load>([
   ['mixed', 'mixed'],
 ]);
 
-/** Throws ApiError BadRequest that names the line of the file, or the loads that there are. */
+/**
+ * Reads the trace or generates the synthetic load. Throws ApiError BadRequest for an invalid trace line or an
+ * unknown load name.
+ */
 export async function chosenLoad(choice: LoadChoice): Promise<NamedLoad> {
   const { traceFile, load = '', hours } = choice;
   if (traceFile !== undefined)
@@ -39,7 +47,7 @@ export async function chosenLoad(choice: LoadChoice): Promise<NamedLoad> {
   const name = byWord.get(load);
   if (name) return madeUpLoad(name, choice);
   const words = [...byWord.keys()].join(', ');
-  throw new ApiError('BadRequest', `--load: there is no ${JSON.stringify(load)}: want ${words}`);
+  throw new ApiError('BadRequest', `--load: unknown load ${JSON.stringify(load)}; use one of ${words}`);
 }
 
 export function madeUpLoad(name: Load, { hours = usualHours, cores, seed }: LoadChoice): NamedLoad {

@@ -1,4 +1,7 @@
-/** Machines that die while a trace is replayed. Only those of pools do: others come for them, so the cluster loses nothing. */
+/**
+ * Injects machine failures while a trace is replayed. Only node pool machines fail, because their pool
+ * replaces them and the cluster loses nothing permanently.
+ */
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -11,12 +14,12 @@ interface Failing {
   client: Client;
   clock: Clock;
   signal: AbortSignal;
-  /** So many seconds of the trace pass in one. */
+  /** The number of trace seconds per real second. */
   speed: number;
   seed: number;
 }
 
-/** Until the signal. `nodes`: those that there are now. */
+/** Deletes random node pool nodes until the signal aborts. `nodes` returns the current nodes. */
 export async function failMachines(
   nodes: () => readonly Node[],
   { client, clock, signal, speed, seed }: Failing,

@@ -1,4 +1,7 @@
-/** What a cluster does with the tasks of a trace, as its watches tell: how long they wait, and what the nodes come to. */
+/**
+ * Measures a live trace replay from watch events: how long tasks wait for a node, and how the number of nodes
+ * changes.
+ */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import type { Change } from '../../client/informer.ts';
@@ -8,18 +11,18 @@ import { quantile } from '../../scheduler/sim/quantile.ts';
 export interface LiveSummary {
   tasks: number;
   placed: number;
-  /** Ended by somebody else before their time: displaced, or with their node. */
+  /** The number of tasks that terminated early, because they were preempted or lost their node. */
   endedEarly: number;
-  /** By the clock of the cluster, of those that were placed. */
+  /** How long the scheduled tasks waited for a node, in real time. */
   waitingSeconds: { p50: number; p95: number; max: number };
   nodes: { most: number; came: number; went: number };
-  /** In the time of the trace. */
+  /** The total node uptime, in trace time. */
   machineHours: number;
 }
 
 export class LiveMeter {
   readonly #clock: Clock;
-  /** By name: since when, of those that have no node yet (monotonic). */
+  /** The monotonic submission time of each unscheduled task, by task name. */
   readonly #waiting = new Map<string, number>();
   readonly #waitsMs: number[] = [];
   readonly #endedEarly = new Set<string>();
@@ -27,7 +30,7 @@ export class LiveMeter {
   #nodes = { now: 0, most: 0, came: 0, went: 0 };
   #machineMs = 0;
   #countedMs = 0;
-  /** When a task last came or got a node (monotonic). */
+  /** The monotonic time at which a task was last submitted or scheduled. */
   changedMs = 0;
 
   constructor(clock: Clock) {
@@ -38,7 +41,7 @@ export class LiveMeter {
     return this.#waiting.size;
   }
 
-  /** What nodes did before does not count. */
+  /** Starts the measurement, discarding earlier node changes. */
   begin(): void {
     const { now } = this.#nodes;
     this.#nodes = { now, most: now, came: 0, went: 0 };
@@ -73,7 +76,7 @@ export class LiveMeter {
     nodes.most = Math.max(nodes.most, nodes.now);
   }
 
-  /** `speed`: so many seconds of the trace have passed in one. */
+  /** Returns the measurements so far. `speed` is the number of trace seconds per real second. */
   summary(speed: number): LiveSummary {
     this.#count();
     const waits = this.#waitsMs.map((ms) => Math.round(ms / 10) / 100).sort((left, right) => left - right);

@@ -1,8 +1,9 @@
 /**
- * `gantry sim --live`: hands the tasks of a trace to a cluster of simulated nodes, each at its time. API server, scheduler,
- * controllers and node pools are the cluster's own.
+ * Implements `gantry sim --live`, which submits a trace's tasks at their arrival times to a cluster of
+ * simulated nodes. The cluster's real API server, scheduler, controllers and node pools handle them.
  *
- * Invariant: it begins only where no node is real, and takes away what it has made, also when it is interrupted.
+ * Invariant: it runs only if all nodes are simulated, and deletes everything it created, even when
+ * interrupted.
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';
@@ -23,11 +24,11 @@ export interface LiveTraceOptions extends LoadChoice {
   client: Client;
   clock: Clock;
   signal: AbortSignal;
-  /** Simulated nodes to add for as long as it takes. */
+  /** A file with simulated nodes to add for the duration of the run. */
   nodesFile?: string;
-  /** Machines of pools die. */
+  /** Whether to inject failures of node pool machines. */
   fails?: boolean;
-  /** So many seconds of the trace pass in one. */
+  /** The number of trace seconds per real second. */
   speed: number;
   /** Called before the first task is submitted. */
   onStart: (run: { tasks: number; seconds: number; namespace: string }) => void;
@@ -37,9 +38,11 @@ export interface LiveTraceOptions extends LoadChoice {
 
 type Run = LiveTraceOptions & { namespace: string };
 
-/** Of one transaction. */
+/** The maximum number of writes per transaction. */
 const writesAtOnce = 100;
-/** After the last task has come: when none was placed for so long, those that wait will not be. */
+/**
+ * After the last task is submitted, stop waiting for pending tasks if none has been scheduled for this long.
+ */
 const patienceMs = 60_000;
 const lookMs = 250;
 
@@ -51,7 +54,7 @@ export async function runLiveTrace(options: LiveTraceOptions): Promise<LiveSumma
   if (options.fails && (await client.list(NodePool)).items.length === 0)
     throw new ApiError(
       'Conflict',
-      '--failures lets machines of NodePools die, and this cluster has no NodePool',
+      '--failures simulates failures of NodePool machines, but this cluster has no NodePool',
     );
   const { name: namespace } = (await client.create(Namespace, { metadata: { generateName: 'sim-' } }))
     .metadata;
@@ -75,11 +78,14 @@ async function refuseRealNodes(client: Client): Promise<void> {
     return;
   throw new ApiError(
     'Conflict',
-    "--live is for a cluster of simulated nodes alone: 'gantry up --sim 10' starts one",
+    "--live requires a cluster with only simulated nodes; start one with 'gantry up --sim 10'",
   );
 }
 
-/** `added`: takes down the names of those that may be there. */
+/**
+ * Creates the simulated nodes. Their names are appended to `added` before each write, so that cleanup also
+ * covers a failed write.
+ */
 async function addNodes(
   nodes: readonly Node[],
   { client, namespace, signal }: Run,
@@ -160,7 +166,10 @@ async function submit(trace: readonly SimTask[], run: Run, meter: LiveMeter): Pr
   }
 }
 
-/** What it asks for and where it may be; it seems to run for as long as it sleeps. */
+/**
+ * Builds a task with the trace task's requests and placement constraints. A simulated node treats its `sleep`
+ * argument as the run time.
+ */
 function draftOf({ task, duration }: SimTask, name: string, { namespace, speed }: Run): Draft<Task> {
   const { priority, nodeSelector, affinity, tolerations } = task.spec;
   const command = ['sleep', duration === undefined ? 'infinity' : (duration / speed).toFixed(3)];

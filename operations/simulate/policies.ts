@@ -1,4 +1,7 @@
-/** `gantry sim --policies`: how Gantry's pools do beside other autoscalers' rules, on a trace or on made-up load. */
+/**
+ * Implements `gantry sim --policies`, which compares Gantry's node pool autoscaling with the policies of
+ * other autoscalers, on a trace or a synthetic load.
+ */
 import type { Node } from '../../api/kinds/resources.ts';
 import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -22,11 +25,17 @@ import {
   usualHours,
 } from './chosen-load.ts';
 
-/** With neither a trace nor a load: all made-up loads, and the mixed one again with machines that fail. */
+/**
+ * Without a trace or a load, the comparison runs every synthetic load, and the mixed load again with machine
+ * failures.
+ */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {
-  /** Their kinds are the pools; absent: machines of 16 cores and 64 GiB, as many as it takes. */
+  /**
+   * A file whose node types define the pools. Defaults to one pool of up to 10,000 machines with 16 cores and
+   * 64 GiB.
+   */
   nodesFile?: string;
-  /** With a trace or a load: some machines never arrive, and others die. */
+  /** Whether some machines never join and others fail. Applies only if a trace or a load is given. */
   fails?: boolean;
   /** Called as each study finishes, because all of them together can take long. */
   onStudy?: (study: LoadStudy, index: number) => void;
@@ -47,7 +56,9 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
   const shared = { pools, profile, arrivalSeconds, seed };
   const studies: LoadStudy[] = [];
   for (const one of chosen ? [{ ...chosen, fails }] : allMadeUp(options)) {
-    const named = one.fails ? { load: `${one.name}, and machines fail`, ...failures } : { load: one.name };
+    const named = one.fails
+      ? { load: `${one.name}, with machine failures`, ...failures }
+      : { load: one.name };
     const study = studyPolicies(batched(one.tasks), { ...shared, ...named, ...endOf(one.tasks, hours) });
     options.onStudy?.(study, studies.length);
     studies.push(study);
@@ -55,7 +66,10 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
   return studies;
 }
 
-/** A trace without times, whose tasks all come at once, goes on for the hours that are asked for. */
+/**
+ * Returns the simulation's end time for a trace whose tasks all arrive at once: `hours` after their arrival.
+ * Other traces need no explicit end.
+ */
 function endOf(trace: readonly SimTask[], hours = usualHours): Pick<StudyOptions, 'untilSeconds'> {
   const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
   return first === last ? { untilSeconds: last + hours * 3600 } : {};
@@ -69,7 +83,9 @@ function allMadeUp(choice: LoadChoice): (NamedLoad & { fails: boolean })[] {
   return [...steady, { ...madeUpLoad('mixed', choice), fails: true }];
 }
 
-/** Traces name no priority: their tasks are work that machines are fetched for. */
+/**
+ * Gives trace tasks a default priority and restart policy, so that node pools provision machines for them.
+ */
 function batched(trace: readonly SimTask[]): SimTask[] {
   return trace.map(({ task, ...one }) => {
     const { priority = 100_000, restartPolicy = 'Never' } = task.spec;
@@ -77,7 +93,10 @@ function batched(trace: readonly SimTask[]): SimTask[] {
   });
 }
 
-/** It has a disk and a link for traces that ask for them. */
+/**
+ * Returns the default machine type. It has ephemeral storage and network bandwidth only if the trace requests
+ * them.
+ */
 function usualMachine(trace: readonly SimTask[] = []): Node {
   const asked = new Set(trace.flatMap(({ task }) => Object.keys(taskRequests(task.spec))));
   const more = Object.entries({ 'ephemeral-storage': '1Ti', [networkBandwidth]: '10G' });

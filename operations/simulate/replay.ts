@@ -1,4 +1,7 @@
-/** `gantry sim --recording`: what a scheduler wrote down (`scheduler/main --record`), decided again. */
+/**
+ * Implements `gantry sim --recording`, which replays a scheduler's recording (`scheduler/main --record`) and
+ * recomputes its decisions.
+ */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -44,7 +47,7 @@ function headerOf(line: string | undefined, file: string): Header {
     if (typeof header.name === 'string' && header.settings)
       return { name: header.name, settings: header.settings, lends: header.lends ?? true };
   } catch {
-    // Told below.
+    // Invalid JSON gets the same error as an invalid header, below.
   }
-  throw new ApiError('BadRequest', `${file} is no recording of a scheduler`);
+  throw new ApiError('BadRequest', `${file} is not a scheduler recording`);
 }

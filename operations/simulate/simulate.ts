@@ -21,13 +21,16 @@ import { readTextFile } from '../text-file.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export interface SimOptions extends ProfileFlags {
-  /** Connects to the cluster; called only when a file is missing. */
+  /** Connects to the cluster. Called only if `nodesFile` or `traceFile` is unset. */
   client: () => Promise<Client>;
   nodesFile?: string;
   traceFile?: string;
-  /** False: no task ever ends, to see how many the cell takes. */
+  /** Whether tasks terminate. If false, they run forever, which shows how many the cluster can hold. */
   ends: boolean;
-  /** Orders in which nodes are taken away for cell compaction; 0: not measured. */
+  /**
+   * The number of random node removal orders to try when measuring compaction (the fewest nodes that fit the
+   * workload). 0 skips the measurement.
+   */
   compactionTrials: number;
   onWarning: WarningHandler;
 }
@@ -42,7 +45,7 @@ export interface SimSummary {
   tasks: number;
   placed: number;
   neverPlaced: number;
-  /** How often a task was displaced, and the cpu hours of work it lost by that. */
+  /** The number of preemptions, and the CPU hours of work that they discarded. */
   preemptions: { count: number; lostCpuHours: number };
   utilisation: SimResult['utilisation'];
   fragmentation: { mean: number; last: number };
@@ -70,7 +73,10 @@ export async function runSimulation(options: SimOptions): Promise<Simulation> {
   return { summary, samples: result.samples };
 }
 
-/** All at once: who runs stays where it is, who waits is decided on. */
+/**
+ * Turns the live tasks into a trace in which all arrive at once. Running tasks stay on their nodes, and
+ * pending tasks are scheduled.
+ */
 function checkpoint(tasks: readonly Task[]): SimTask[] {
   const arrival = tasks.reduce((last, task) => Math.max(last, checkpointTask(task).arrival), 0);
   return tasks.map((task) => ({ task, arrival }));

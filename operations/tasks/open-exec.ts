@@ -9,7 +9,10 @@ export interface ExecTarget {
   container: string | undefined;
 }
 
-/** Throws what the server says when the task, the container or the right to it is not there. */
+/**
+ * Opens the exec stream. Throws the API server's error if the task or container does not exist, or permission
+ * is denied.
+ */
 export function openExec(
   { openStream, namespace }: { openStream: (path: string) => Promise<ChannelSocket>; namespace: string },
   { task, container }: ExecTarget,

@@ -1,4 +1,4 @@
-/** How far a job is, in words; and what holds up its tasks. Pure. */
+/** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
 import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -7,11 +7,14 @@ import { newSettings } from '../jobs/job-settings.ts';
 
 export interface Progress {
   text: string;
-  /** `stuck`: it will get no further by itself. */
+  /** `stuck` means that the rollout will not progress without user action. */
   state: 'underway' | 'done' | 'stuck';
 }
 
-/** `since`: the generation that is followed; an update that was changed back before it does not count. */
+/**
+ * Returns the job's rollout progress. `since` is the generation being followed; an automatic rollback of an
+ * earlier generation is ignored.
+ */
 export function progressOf(
   job: Job,
   { since = 0, nowMs }: { since?: number | undefined; nowMs: number },
@@ -21,10 +24,10 @@ export function progressOf(
   if (failed?.status === 'True') return { state: 'stuck', text: `failed: ${failed.message}` };
   if (isConditionTrue(status.conditions, 'Complete')) return { state: 'done', text: batchText(job) };
   if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: 'waits for the job controller' };
+    return { state: 'underway', text: 'waiting for the job controller' };
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
   const waits = conditionOf(status.conditions, 'Admitted');
-  if (waits?.status === 'False') return { state: 'underway', text: `waits: ${waits.message}` };
+  if (waits?.status === 'False') return { state: 'underway', text: `waiting: ${waits.message}` };
   if (spec.type === 'Batch') return { state: 'underway', text: batchText(job) };
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (reverted.observedGeneration ?? 0) >= since)
@@ -39,7 +42,10 @@ export function progressOf(
   return { state: isSettled ? 'done' : 'underway', text: serviceText(job, isSettled ? undefined : nowMs) };
 }
 
-/** `nowMs`: while it updates, with what is new of its settings. */
+/**
+ * Summarizes a service's task counts. If `nowMs` is set (during an update), also names the new ConfigMap and
+ * Secret revisions.
+ */
 function serviceText(job: Job, nowMs: number | undefined): string {
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = job.status;
   const old = replicas - updatedReplicas;
@@ -58,7 +64,10 @@ function batchText(job: Job): string {
   return [`${succeeded} of ${wantedTasks(job)} tasks completed`, ...rest].join(', ');
 }
 
-/** Why tasks do not run, or have failed: each reason once, with the first task that has it; the most frequent first. */
+/**
+ * Lists the distinct reasons why tasks are not running or have failed, most frequent first, each with one
+ * example task.
+ */
 export function holdUps(tasks: readonly Task[]): string[] {
   const byReason = new Map<string, string[]>();
   for (const { metadata, status } of tasks) {

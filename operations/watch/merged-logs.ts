@@ -43,7 +43,10 @@ export type LogEvent =
 
 const retryMs = 1000;
 
-/** Includes tasks that are created later. Nothing is buffered: a log is read on only after the subscriber has handled a line. */
+/**
+ * Streams the merged logs, including those of tasks created later. Nothing is buffered: the next line is read
+ * only after the subscriber has handled the previous one.
+ */
 export function mergedLogs(
   context: WatchContext,
   selection: LogSelection,
@@ -65,7 +68,7 @@ function containerLog(context: WatchContext, source: LogSource, query: LogQuery)
   );
 }
 
-/** Emits each task once. */
+/** Emits each matching task once, including tasks created later. */
 function selectedTasks(
   context: WatchContext,
   { namespace, labelSelector, job }: LogSelection,

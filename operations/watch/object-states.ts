@@ -1,4 +1,4 @@
-/** The states of one object as a stream, and `gantry wait` on top of it. */
+/** Streams the states of one object, and implements `gantry wait` on top of that stream. */
 import { connect, filter, forkJoin, map, merge, type Observable, take } from 'rxjs';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import {
@@ -17,7 +17,7 @@ export interface ObjectState<T> {
   object: T | undefined;
 }
 
-/** The current state, then each change. Never completes. */
+/** Emits the object's current state, then each change. Never completes. */
 export function objectStates<T extends KubeObject>(
   { client, clock }: Omit<WatchContext, 'signal'>,
   target: WaitTarget<T>,

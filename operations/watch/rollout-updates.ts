@@ -33,10 +33,10 @@ const pollMs = 500;
 const stalledMs = 5000;
 const maximumReasons = 3;
 
-const unreachable: Progress = { state: 'underway', text: 'the API server does not answer' };
+const unreachable: Progress = { state: 'underway', text: 'the API server is not responding' };
 
 export interface Rollout {
-  /** For messages: `job/web`. */
+  /** The name to show in messages, such as `job/web`. */
   name: string;
   progress(): Promise<Progress>;
   /** Selects the tasks that can block the rollout. */
@@ -118,7 +118,7 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
   );
 }
 
-/** The summary, then each reason on an indented line. */
+/** Formats an update as its summary, followed by each reason on an indented line. */
 export function formatUpdate({ summary, reasons }: RolloutUpdate): string {
   return [summary, ...reasons].join('\n  ');
 }
@@ -151,7 +151,10 @@ async function blockingReasons(client: Client, selection: Rollout['tasks']): Pro
   return holdUps(await orIfUnreachable(listed, [])).slice(0, maximumReasons);
 }
 
-/** A rollout continues while the API server restarts. */
+/**
+ * Returns `fallback` if the API server is unreachable, because a rollout continues while the API server
+ * restarts.
+ */
 function orIfUnreachable<T>(response: Promise<T>, fallback: T): Promise<T> {
   return response.catch((error: unknown) => {
     if (hasReason(error, 'ServiceUnavailable', 'Timeout')) return fallback;

@@ -26,7 +26,7 @@ import type { Clock } from '../../lib/clock.ts';
 export interface WatchContext {
   client: Client;
   clock: Clock;
-  /** Ends the stream. */
+  /** Aborting this signal ends the stream. */
   signal: AbortSignal;
 }
 

@@ -1,4 +1,4 @@
-/** The log of one container of one task, as a stream of lines. */
+/** Streams the log lines of one container of a task. */
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
@@ -12,17 +12,17 @@ export interface LogQuery {
   timestamps: boolean;
   tailLines?: number;
   sinceSeconds?: number;
-  /** RFC 3339. */
+  /** Return only lines logged after this RFC 3339 timestamp. */
   sinceTime?: string;
   limitBytes?: number;
   grep?: string;
 }
 
-/** A container whose log can be asked for. */
+/** Identifies a container whose log can be requested. */
 export interface LogSource {
   task: Task;
   container: string;
-  /** The task is gone (ended-tasks.ts). */
+  /** Whether the task has been deleted, so that its log is requested by UID and node (ended-tasks.ts). */
   isGone?: boolean;
 }
 
@@ -53,7 +53,7 @@ export async function whenStarted(
   if (hasStarted(source)) return source;
   const { metadata } = source.task;
   const started = (task: Task | undefined): boolean => {
-    if (task === undefined) throw new ApiError('NotFound', `task ${metadata.name} is gone`);
+    if (task === undefined) throw new ApiError('NotFound', `task ${metadata.name} was deleted`);
     return hasStarted({ ...source, task });
   };
   const options = { clock, signal, timeoutMs: Infinity, waitingFor: `${metadata.name} to start` };
@@ -61,7 +61,10 @@ export async function whenStarted(
   return task === undefined ? source : { ...source, task };
 }
 
-/** The containers meant by `-c` or `--all-containers`; by default the first one. Throws for a name that is not there. */
+/**
+ * Returns the containers selected by `-c` or `--all-containers`, or the first container by default. Throws
+ * ApiError NotFound for an unknown name.
+ */
 export function logSources(
   task: Task,
   { container, all }: { container?: string; all: boolean },
@@ -79,7 +82,7 @@ export function logSources(
   return wanted.map((name) => ({ task, container: name }));
 }
 
-/** Whether the container has run at all, so that there is a log. */
+/** Returns whether the container has ever started, and therefore has a log. */
 export function hasStarted(source: LogSource): boolean {
   const status = statusOf(source);
   if (!status) return false;
@@ -89,7 +92,7 @@ export function hasStarted(source: LogSource): boolean {
   );
 }
 
-/** Its task ended before its turn came: it will never have a log. */
+/** Returns whether the task terminated before this container started, so that it will never have a log. */
 export function wasPassedOver(source: LogSource): boolean {
   return statusOf(source)?.state.terminated?.reason === 'ContainerNotStarted';
 }

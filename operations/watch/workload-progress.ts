@@ -1,4 +1,4 @@
-/** How far the update of a Deployment, StatefulSet or DaemonSet is, in words. Pure. */
+/** Summarizes the rollout progress of a Deployment, StatefulSet or DaemonSet. Pure functions. */
 import type { DaemonSet, Deployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Progress } from './job-progress.ts';
@@ -7,7 +7,7 @@ export type Workload = Deployment | StatefulSet | DaemonSet;
 
 interface Counts {
   wanted: number;
-  /** How many are to be of the new version; fewer than `wanted` with a partition. */
+  /** The number of pods to update. With a StatefulSet partition, this is less than `wanted`. */
   toUpdate: number;
   updated: number;
   available: number;
@@ -17,7 +17,7 @@ interface Counts {
 export function workloadProgress(workload: Workload): Progress {
   const { kind, metadata, status } = workload;
   if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: `waits for the ${kind} controller` };
+    return { state: 'underway', text: `waiting for the ${kind} controller` };
   const counts = countsOf(workload);
   const { wanted, toUpdate, updated, available, all } = counts;
   const old = all - updated;
@@ -50,12 +50,12 @@ function countsOf(workload: Workload): Counts {
   return { wanted, toUpdate: Math.max(0, wanted - partition), updated, available, all };
 }
 
-/** Why it gets no further by itself. */
+/** Returns the reason why the rollout cannot progress without user action, if there is one. */
 function whatStops(workload: Workload): string | undefined {
   const { name } = workload.metadata;
   if (isDaemonSet(workload) || isStatefulSet(workload))
     return workload.spec.updateStrategy.type === 'OnDelete'
-      ? 'its strategy is OnDelete: pods are replaced when somebody deletes them'
+      ? 'its strategy is OnDelete: pods are replaced only when you delete them'
       : undefined;
   if (workload.spec.paused) return `it is paused: gantry rollout resume deployment/${name}`;
   const progressing = conditionOf(workload.status.conditions, 'Progressing');

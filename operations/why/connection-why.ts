@@ -26,7 +26,7 @@ export interface ConnectionQuery {
   /** A task, a job or an IP address. */
   from: string;
   to: string;
-  /** `80`, `53/UDP` or `http`. Default: every port that `to` declares. */
+  /** The port, such as `80`, `53/UDP` or `http`. Defaults to every port that `to` declares. */
   port?: string | undefined;
 }
 
@@ -52,7 +52,10 @@ export async function explainConnection(
   };
 }
 
-/** A task, or the first of a job, also of another namespace (`db.shop`), or an address outside of the cluster. */
+/**
+ * Resolves one end of the connection: a task, a job's first task, either of those in another namespace
+ * (`db.shop`), or an external IP address.
+ */
 async function partyNamed(word: string, scope: Scope): Promise<Party> {
   if (familyOf(word)) return { address: canonicalAddress(word) };
   const { client, namespace } = scope;
@@ -70,11 +73,15 @@ async function partyNamed(word: string, scope: Scope): Promise<Party> {
   const { hostNetwork = true } = task.spec;
   const [address] = hostNetwork ? taskAddresses(task) : ownAddresses(task);
   if (address === undefined)
-    throw new UsageError(`task ${task.metadata.name} has no address yet: gantry why ${word}`);
+    throw new UsageError(
+      `task ${task.metadata.name} has no IP address yet; run 'gantry why ${word}' to see why`,
+    );
   return { address, task, namespaceLabels: metadata.labels ?? {} };
 }
 
-/** A connection is of one IP family: a task that has an address of each is looked at with that of the other side. */
+/**
+ * Picks addresses of the same IP family for both ends. A dual-stack task uses the family of the other end.
+ */
 function inOneFamily(from: Party, to: Party): [Party, Party] {
   const like = (party: Party, other: Party): Party => {
     const address = party.task && taskAddress(party.task, familyOf(other.address));
@@ -88,7 +95,7 @@ function declaredPorts({ task }: Party): Port[] {
   return ports.map(({ protocol, containerPort: port }) => ({ protocol, port }));
 }
 
-/** `80`, `53/UDP` or `http`. */
+/** Parses a port given as a number (`80`), with a protocol (`53/UDP`), or by name (`http`). */
 function portNamed(text: string, { task }: Party): Port {
   const [word = '', protocol = 'TCP'] = text.split('/');
   const known = (task?.spec.containers ?? [])
@@ -99,7 +106,7 @@ function portNamed(text: string, { task }: Party): Port {
   const isKnown = ['TCP', 'UDP', 'SCTP'].includes(protocol.toUpperCase());
   if (!isKnown || !/^\d+$/.test(word) || number < 1 || number > 65_535)
     throw new UsageError(
-      `${JSON.stringify(text)} is no port: want 80, 53/UDP, or the name of one of the server's`,
+      `${JSON.stringify(text)} is not a valid port; use a number (80, 53/UDP) or the name of a port of the destination`,
     );
   return { protocol: protocol.toUpperCase() as Protocol, port: number };
 }

@@ -23,14 +23,14 @@ interface ReplicaFailureExplanation {
   message: string;
 }
 
-/** Why a job with `spec.scale` has its number of tasks. */
+/** Explains the current task count of an autoscaled job (`spec.scale`). */
 interface JobScaleExplanation {
   type: 'JobScale';
   job: string;
   message: string[];
 }
 
-/** What vertical autoscaling reports about the job's requests. */
+/** The vertical autoscaler's message about the job's resource requests. */
 interface TaskSizeExplanation {
   type: 'TaskSize';
   job: string;
@@ -66,7 +66,10 @@ export interface ExplainRequest extends ExplainOptions {
 /** Among the tasks of a workload, the one in the earliest of these phases is explained. */
 const phases = ['Pending', 'Unknown', 'Failed', 'Running', 'Succeeded'] as const;
 
-/** Throws ApiError NotFound if the object does not exist or has no task, and UsageError for kinds without tasks. */
+/**
+ * Explains an object's state. Throws ApiError NotFound if the object does not exist or has no task, and
+ * UsageError for kinds without tasks.
+ */
 export async function explain(object: ObjectReference, request: ExplainRequest): Promise<Explanation> {
   const { client, clock, namespace, onNote } = request;
   const { group = '', kind, name } = object;
@@ -89,13 +92,16 @@ function explainAutoscaler(autoscaler: HorizontalPodAutoscaler, nowMs: number): 
   return { type: 'Autoscaler', autoscaler: keyOf(autoscaler), message: autoscalerLines(autoscaler, nowMs) };
 }
 
-/** A missing job is not an error, because a deleted job may still have tasks. */
+/**
+ * Returns the job, or undefined if it does not exist. That is not an error, because a deleted job may still
+ * have tasks.
+ */
 async function findJob(name: string, { client, namespace }: ExplainRequest): Promise<Job | undefined> {
   const { items } = await client.list(Job, { namespace, fieldSelector: `metadata.name=${name}` });
   return items[0];
 }
 
-/** Returns undefined if the explanation lies with one of the job's tasks. */
+/** Returns a job-level explanation, or undefined if one of the job's tasks should be explained instead. */
 async function explainJob(
   job: Job,
   { client, clock, onNote, onWarning }: ExplainRequest,

@@ -2,9 +2,12 @@
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Explanation } from './explain.ts';
 
-/** `warnings` is for callers that have no other way to report them. The field is left out if there are none. */
+/**
+ * Serializes an explanation. `warnings` adds a field for callers that have no other way to report warnings;
+ * it is omitted if empty.
+ */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
-  // Assumptions are functions. The text beside them describes the same change.
+  // Omit `assumptions`, which are functions. The accompanying text describes the same changes.
   const withoutAssumptions = (key: string, value: unknown): unknown =>
     key === 'assumptions' ? undefined : value;
   const fields = { ...fieldsOf(explanation), ...(warnings.length > 0 ? { warnings } : {}) };

@@ -10,7 +10,7 @@ export interface PoolExplanation {
   wanted: number;
   /** The reason for the last change of size. */
   reason: string | undefined;
-  /** The conditions that are not true. */
+  /** The pool's conditions whose status is not True. */
   obstacles: { type: string; reason: string | undefined; message: string | undefined }[];
   /** Machines that are joining, leaving or have a problem. */
   machines: Machine[];

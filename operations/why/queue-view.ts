@@ -1,4 +1,4 @@
-/** What the queue controller decides from, read from a live cluster. */
+/** Reads the queue controller's inputs (queues, jobs, tasks and priority classes) from a live cluster. */
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Namespace, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';

@@ -10,7 +10,7 @@ import { readQueueView } from './queue-view.ts';
 
 export interface QueueExplanation {
   type: 'QueuedJob';
-  /** `namespace/name` */
+  /** The job's `namespace/name`. */
   job: string;
   message: string;
   /** Changes that would admit more tasks. Absent if the user lacks permission to read the state of the queues. */

@@ -6,14 +6,14 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 
 export interface ReservationExplanation {
   type: 'Reservation';
-  /** `namespace/name` */
+  /** The reservation's `namespace/name`. */
   reservation: string;
   reason: string;
   message: string;
   units: number;
-  /** How many of the units have capacity. */
+  /** The number of reserved units (task-sized slots) that are placed on nodes. */
   placed: number;
-  /** How many tasks run in the units. */
+  /** The number of tasks that run in the reservation's units. */
   tasks: number;
   /** The earliest time at which all units would have capacity. */
   earliest: string | undefined;
@@ -21,7 +21,7 @@ export interface ReservationExplanation {
 
 export function explainReservation(object: Reservation): ReservationExplanation {
   const { placed, tasks, earliest, conditions } = object.status;
-  const { reason = 'New', message = 'no controller has looked at it yet' } =
+  const { reason = 'New', message = 'the controller has not processed this reservation yet' } =
     conditionOf(conditions, acceptedCondition) ?? {};
   const [reservation, units] = [keyOf(object), object.spec.count];
   return { type: 'Reservation', reservation, reason, message, units, placed, tasks, earliest };

@@ -47,9 +47,9 @@ export interface TaskStatusExplanation {
 export interface BoundTaskExplanation {
   type: 'BoundTask';
   task: Task;
-  /** Why the task has to leave its node, if it does. */
+  /** The reason why the task is being moved off its node, if it is. */
   leaving: string | undefined;
-  /** The nodes that would accept it now, best first. */
+  /** The nodes on which the task would fit now, best first. */
   nodes: readonly RankedNode[];
 }
 
@@ -60,13 +60,13 @@ export interface PendingTaskExplanation {
   answer: Why;
   /** What the task waits for, if that is something other than a node that fits. */
   message: string | undefined;
-  /** Why it cannot use a reservation. */
+  /** The reason why the task cannot use a reservation. */
   reservation: string | undefined;
-  /** Whether a node pool will add a machine for it. */
+  /** A message about whether a node pool will provision a machine for the task. */
   pools: string | undefined;
-  /** When it is expected to start. */
+  /** The estimate of when the task will start. */
   outlook: Outlook | undefined;
-  /** The outlook in words. */
+  /** `outlook`, formatted as a sentence. */
   expectedStart: string | undefined;
   /** The decision on this task when all pending tasks are scheduled together. */
   together: PlannedTask | undefined;
@@ -81,7 +81,7 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   const read = isTerminal(phase) ? undefined : await ifReadable(readLiveCell(client), onWarning);
   if (!read) {
     const cause = whyNotRunning(task.status);
-    const message = `is ${isTerminal(phase) ? 'over: ' : ''}${phase}${cause === undefined ? '' : `: ${cause}`}`;
+    const message = `${isTerminal(phase) ? 'has terminated:' : 'is'} ${phase}${cause === undefined ? '' : `: ${cause}`}`;
     return { type: 'TaskStatus', task, message };
   }
   const { schedulerName } = task.spec;
@@ -108,7 +108,10 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   return { type: 'PendingTask', task, answer, message, reservation, pools, outlook, expectedStart, together };
 }
 
-/** Of a task that has a place, or is about to have one: what it waits for there. */
+/**
+ * Describes what a pending task is waiting for, if that is its queue, a scheduling gate, a preemption or the
+ * scheduler itself.
+ */
 async function nextStep(
   options: ExplainOptions,
   { metadata, spec: { schedulerName, schedulingGates = [] }, status: { pending } }: Task,
@@ -119,15 +122,18 @@ async function nextStep(
   if (schedulingGates.length > 0)
     return `it is held back by its scheduling gates: ${schedulingGates.map(({ name }) => name).join(', ')}`;
   if (together?.node !== undefined && together.displaces.length > 0)
-    return `room is made for it on ${together.node}, where it displaces ${together.displaces.join(', ')}`;
+    return `it will be placed on ${together.node} by preempting ${together.displaces.join(', ')}`;
   if (!answer.fits) return undefined;
   const reason = (await isSchedulerRunning(options, schedulerName))
-    ? `its scheduler (${schedulerName}) ${pending ? `said: ${pending.message}` : 'has not come to it yet'}`
-    : `no scheduler of the name ${schedulerName} is running`;
+    ? `its scheduler (${schedulerName}) ${pending ? `reported: ${pending.message}` : 'has not processed it yet'}`
+    : `no scheduler named ${schedulerName} is running`;
   return `it would fit on ${answer.node} now, but ${reason}`;
 }
 
-/** Undefined: there are no pools, or this user may not read them. */
+/**
+ * Explains whether a node pool will provision a machine for the task. Returns undefined if there are no pools
+ * or the user may not read them.
+ */
 async function machineFor(
   { client, clock }: ExplainOptions,
   task: Task,
@@ -140,7 +146,10 @@ async function machineFor(
   return whyNoMachine(cell, task, { pools, nowMs: clock.now() });
 }
 
-/** Whether a scheduler of that name leads now; who may not read leases is told that it does. */
+/**
+ * Returns whether a scheduler of that name holds its lease. Assumes that it does if the user may not read
+ * leases.
+ */
 async function isSchedulerRunning({ client, clock }: ExplainOptions, scheduler: string): Promise<boolean> {
   const ofScheduler = { namespace: systemNamespace, name: leaseNameOf(scheduler) };
   const key = scheduler === frameworkScheduler ? masterLease : ofScheduler;
@@ -153,14 +162,16 @@ async function isSchedulerRunning({ client, clock }: ExplainOptions, scheduler: 
   return lease !== undefined && isLeaseHeld(lease.spec, clock.now());
 }
 
-/** Its members that wait. */
+/** Returns the pending tasks of the task's gang. */
 function gangOf(tasks: readonly Task[], { metadata: { namespace }, spec: { job } }: Task): Task[] {
   return waitingTasks(tasks).filter(
     ({ metadata, spec }) => spec.job === job && metadata.namespace === namespace,
   );
 }
 
-/** What the scheduler would decide on all that wait, of the task: with its gang, and with preemption. */
+/**
+ * Simulates scheduling all pending tasks, with gangs and preemption, and returns the decision for this task.
+ */
 function rehearse(live: CellCopy, task: Task): PlannedTask | undefined {
   const planned = planTasks(live, waitingTasks(live.tasks));
   return planned.find((one) => one.task.metadata.uid === task.metadata.uid);

@@ -261,7 +261,7 @@ describe('get', () => {
   });
 
   it.each([
-    ['get', 2, /say which resources/],
+    ['get', 2, /specify which resources/],
     ['get jobs web -l a=b', 2, /cannot be combined with a selector/],
     ['get jbos', 1, /did you mean "jobs"/],
     ['get jobs -o xml', 2, /unknown output/],

@@ -70,7 +70,7 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<Ran> {
 }
 
 const gapOf = (job: string): string =>
-  `job default/${job} runs nowhere else, and moves without a stand-in: spec.update.maxSurge is 0\n`;
+  `job default/${job} runs on no other node, and will be unavailable while it moves: spec.update.maxSurge is 0\n`;
 
 describe('drain', () => {
   it('cordons, and evicts band after band, the lowest first', async () => {
@@ -109,10 +109,8 @@ describe('drain', () => {
     const { code, out, err } = await drain('--timeout 20s');
     expect(code).toBe(1);
     expect(out).toBe('node/n1 cordoned\ndefault/sums-0-0 evicted (batch)\n');
-    expect(err).toMatch(/^default\/web-0-0 waits: Cannot evict web-0-0 as it would violate/m);
-    expect(err).toMatch(
-      /error: the time is over; node n1 takes no new tasks, and still has default\/web-0-0 \(Cannot/,
-    );
+    expect(err).toMatch(/^default\/web-0-0 cannot be evicted yet: Cannot evict web-0-0 as it would violate/m);
+    expect(err).toMatch(/error: timed out; node n1 stays cordoned and still has default\/web-0-0 \(Cannot/);
     expect((await line.gantry('get tasks -o name')).out).toBe('task.gantry.dev/web-0-0\n');
   });
 
@@ -123,7 +121,7 @@ describe('drain', () => {
     const startMs = line.cluster.clock.monotonicMs();
     const { code, out } = await drain('--deadline 30s', ['sums-0-0']);
     expect(out).toMatch(
-      /^node\/n1 cordoned\ndefault\/sums-0-0 deleted, for want of time \(batch\)\ndefault\/web-0-0 deleted, for want of time \(production\)\n/,
+      /^node\/n1 cordoned\ndefault\/sums-0-0 deleted to meet the deadline \(batch\)\ndefault\/web-0-0 deleted to meet the deadline \(production\)\n/,
     );
     // A task that does not let go keeps nobody from his turn, but the node is not drained.
     expect(code).toBe(1);
@@ -186,7 +184,9 @@ describe('drain', () => {
       code: 0,
       out: 'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\nnode/n1 drained\n',
     });
-    expect(err).toBe('default/web-0-0 waits: its stand-in web-0-1 is not ready: 1 node: too little cpu\n');
+    expect(err).toBe(
+      'default/web-0-0 cannot be evicted yet: its replacement web-0-1 is not ready: 1 node: too little cpu\n',
+    );
   });
 
   it('has no time for stand-ins at the deadline', async () => {

@@ -118,7 +118,7 @@ test('undo brings back what was deleted', async () => {
 test('what an object was made by is no change to undo, and the past can be read', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   const { metadata } = await line.cluster.client.get(Job, key);
-  expect((await line.gantry('undo job/web')).err).toContain('gantry delete takes that back');
+  expect((await line.gantry('undo job/web')).err).toContain("use 'gantry delete' to undo that");
   await line.gantry('delete job/web --cascade=background');
   const past = `--at ${metadata.resourceVersion}`;
   expect((await line.gantry(`get jobs ${past}`)).out).toContain('\nweb ');
@@ -165,7 +165,7 @@ test('what is not on record is remembered as long as the store does', async () =
   expect(await line.gantry('undo lease/short')).toEqual({
     code: 1,
     out: '',
-    err: 'error: no earlier version of lease.coordination.k8s.io/short is remembered\n',
+    err: 'error: no earlier version of lease.coordination.k8s.io/short is recorded\n',
   });
   expect((await line.gantry('undo job/never-was')).code).toBe(1);
 });
@@ -173,7 +173,7 @@ test('what is not on record is remembered as long as the store does', async () =
 test.each(['history', 'undo', 'tree', 'trigger'])('%s of a type alone asks for a name', async (command) => {
   expect(await line.gantry(`${command} jobs`)).toMatchObject({
     code: 2,
-    err: expect.stringContaining('say which jobs: a name is missing'),
+    err: expect.stringContaining('a name is missing: specify which jobs'),
   });
 });
 

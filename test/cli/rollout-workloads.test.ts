@@ -102,7 +102,7 @@ test('a Deployment is followed until its pods are new and available', async () =
   expect({ code, out: out.replaceAll('deployment.apps/web: ', '') }).toEqual({
     code: 0,
     out: [
-      'waits for the Deployment controller',
+      'waiting for the Deployment controller',
       '0 of 1 pods up to date, 1 available, 1 old',
       '1 of 1 pods up to date, 1 available',
       '',

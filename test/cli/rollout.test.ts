@@ -53,7 +53,7 @@ test('apply --wait and rollout status tell each step, until all tasks are up to 
     code: 0,
     out: [
       'job/web created',
-      'job/web: waits for the job controller',
+      'job/web: waiting for the job controller',
       'job/web: 1 of 2 tasks up to date, 1 ready, 1 old',
       'job/web: 2 of 2 tasks up to date, 2 ready',
       '',
@@ -74,7 +74,7 @@ test('rollout restart gives the job a new template, which the controller has to 
   const { code, err } = await line.gantry('rollout status job/web --timeout 1s');
   expect({ code, err }).toEqual({
     code: 1,
-    err: 'error: job/web: waits for the job controller after 1 s\n',
+    err: 'error: job/web: waiting for the job controller after 1 s\n',
   });
 });
 
@@ -109,7 +109,7 @@ test('whoever follows a job goes on when the API server is back', async () => {
   const io = { out: (text: string) => (told += text), err: () => {}, isTerminal: false, colours: false };
   const context = { io, clock, signal: new AbortController().signal };
   await onClock(clock, followJob(context, restarting, { key, timeoutMs: 20_000 }));
-  expect(told).toBe('job/web: the API server does not answer\njob/web: 2 of 2 tasks up to date, 2 ready\n');
+  expect(told).toBe('job/web: the API server is not responding\njob/web: 2 of 2 tasks up to date, 2 ready\n');
 });
 
 test('an update that is tried out ends the wait, and goes on when it is promoted', async () => {

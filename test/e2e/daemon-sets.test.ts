@@ -25,7 +25,7 @@ it('every node has a pod, which is rolled out and survives a drain', async () =>
   await kubectl('rollout status ds/lighthouse --timeout=60s');
   await kubectl('drain n2 --ignore-daemonsets --timeout=60s');
   expect((await cluster.succeed('drain', 'n2')).stdout).toMatch(
-    /^node\/n2 drained, but for what every node has: default\/lighthouse-\d-\d$/m,
+    /^node\/n2 drained; tasks of PerNode jobs remain: default\/lighthouse-\d-\d$/m,
   );
   // The old ones take a second to end.
   await expect.poll(nodes, patience).toEqual(['n1', 'n2']);

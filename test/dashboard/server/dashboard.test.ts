@@ -159,7 +159,7 @@ test('it says why a task waits', async () => {
   });
   await createTask('large', '8');
   expect(await why('large')).toMatchObject({
-    message: 'it would fit on n1 now, but no scheduler of the name default-scheduler is running',
+    message: 'it would fit on n1 now, but no scheduler named default-scheduler is running',
   });
   await createTask('launched', '1', { schedulerName: 'frameworks' });
   const spec = {
@@ -175,7 +175,7 @@ test('it says why a task waits', async () => {
   const bind = { namespace: 'default', name: 'lowly', node: 'n1' };
   await plane.client.commit({ mode: 'Incremental', binds: [bind] });
   expect(await why('large')).toMatchObject({
-    message: 'room is made for it on n1, where it displaces default/lowly',
+    message: 'it will be placed on n1 by preempting default/lowly',
   });
 });
 

@@ -65,10 +65,10 @@ it('why says what the autoscaler of a workload wants, or what stops it', async (
   expect((await line.gantry('why hpa/tide')).out).toBe(`${subject} has not evaluated the workload yet\n`);
   await report([{ type: 'AbleToScale', status: 'True', reason: 'ScaleDownStabilized', message: 'it waits' }]);
   expect((await line.gantry('why hpa/tide')).out).toBe(
-    `${subject} wants 7 of 1 to 9 tasks\n  cpu: 12%/80% (current/target)\n  it waits\n`,
+    `${subject} wants 7 tasks (min 1, max 9)\n  cpu: 12%/80% (current/target)\n  it waits\n`,
   );
   await report([
     { type: 'ScalingActive', status: 'False', reason: 'AmbiguousSelector', message: 'there are two' },
   ]);
-  expect((await line.gantry('why deploy/shop')).out).toContain(`${subject} changes nothing: there are two\n`);
+  expect((await line.gantry('why deploy/shop')).out).toContain(`${subject} is not scaling: there are two\n`);
 });

@@ -118,7 +118,7 @@ describe('targets', () => {
   });
 
   it.each([
-    [[], /say which resources/],
+    [[], /specify which resources/],
     [['job/a', 'b'], /not both/],
     [['job', 'a/b'], /may not contain "\/"/],
     [['job/..'], /may not be/],

@@ -54,7 +54,9 @@ it('a planned drain names the PodDisruptionBudgets that would hold it up', async
     expect(await printLossPlan({ client, kind, targets: ['n1'], json: false }, output)).toBe(2);
     return said;
   };
-  expect(await planned('drain')).toContain('poddisruptionbudget/db has 2 tasks there, and none may go now');
+  expect(await planned('drain')).toContain(
+    'poddisruptionbudget/db has 2 tasks there, and allows no evictions now',
+  );
   await client.updateStatus(PodDisruptionBudget, {
     ...budget,
     status: { ...budget.status, disruptionsAllowed: 1 },

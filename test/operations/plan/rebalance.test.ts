@@ -108,7 +108,7 @@ it('gives up a task whose stand-in is never ready, and says so', async () => {
   await serveTogether();
   const { code, out, err, fewest } = await run('n2');
   expect(out).toBe('0 moves (room, spread)\n');
-  expect(err).toContain('default/web-0-0 stays on n1: no other was ready in its place in time\n');
+  expect(err).toContain('default/web-0-0 stays on n1: its replacement did not become ready in time\n');
   expect({ code, fewest }).toEqual({ code: 1, fewest: 2 });
 });
 

@@ -41,19 +41,19 @@ const why = (standIns: Task[], seconds = 1): string | undefined =>
 
 test('a task that leaves says why, and where to', () => {
   const because = 'is to leave n2, because node n2 is drained';
-  expect(why([])).toBe(`${because}; it has no stand-in yet`);
+  expect(why([])).toBe(`${because}; it has no replacement yet`);
   const pending = taskOf('web-0-1', {
     status: { phase: 'Pending', pending: { message: 'no node has 4 cpu' } },
   });
-  expect(why([pending])).toBe(`${because}; its stand-in web-0-1 has no node yet: no node has 4 cpu`);
+  expect(why([pending])).toBe(`${because}; its replacement web-0-1 has no node yet: no node has 4 cpu`);
   expect(why([taskOf('web-0-1', { node: 'n3', status: {} })])).toBe(
-    `${because}; its stand-in web-0-1 runs on n3`,
+    `${because}; its replacement web-0-1 runs on n3`,
   );
 });
 
 test('one whose move was given up says that it stays, and one that was never asked says nothing', () => {
   expect(why([], 700)).toBe(
-    'stays on n2: it was to leave, because node n2 is drained, but no stand-in was ready in time',
+    'stays on n2: it was being moved, because node n2 is drained, but no replacement became ready in time',
   );
   const still = taskOf('web-0-0', { node: 'n2', status: {} });
   expect(whyLeaving(still, { jobs: [], tasks: [] } as unknown as LiveCell, startMs)).toBeUndefined();
