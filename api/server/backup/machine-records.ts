@@ -1,6 +1,7 @@
 /**
- * Objects that describe the machines the cluster runs on now, not its desired state. A restore leaves them alone: the
- * copies in a backup name the certificate authorities, etcd members and join tokens of machines that may be gone.
+ * Identifies objects that describe the cluster's current machines rather than its desired state. A restore
+ * does not change them, because the copies in a backup refer to the certificate authorities, etcd members and
+ * join tokens of machines that may no longer exist.
  */
 import { bootstrapSecretName } from '../../kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -15,12 +16,15 @@ const secret = (name: string): string => storeKey(names.Secret, `${systemNamespa
 const keys = new Set([
   configMap(storeRecord.name),
   storeKey(names.ConfigMap, `${publicNamespace}/${clusterInfo}`),
-  // It holds the client CA, and the CA of the Secret that follows.
+  // This ConfigMap holds the client CA and the CA of the front-proxy-client Secret below.
   configMap('extension-apiserver-authentication'),
   secret('front-proxy-client'),
 ]);
 
-/** `exists`: whether the cluster has an object under this store key now. */
+/**
+ * Returns whether a restore must leave the store key unchanged because it describes the current machines.
+ * `exists` is whether the cluster currently has an object at this key.
+ */
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;
   // Deleting or backdating the record of a removal would make that node's certificates valid again.

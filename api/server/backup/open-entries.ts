@@ -1,6 +1,6 @@
 /**
- * Backups have Secrets as the store has them: encrypted (docs/design/0037). Here they are opened before anything is changed; the store
- * encrypts them again with its own key.
+ * Decrypts the Secrets in a backup, which contains them encrypted as they were stored (docs/design/0037).
+ * Decryption happens before the restore changes anything; the store then re-encrypts them with its own key.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
@@ -9,11 +9,17 @@ import type { Backend } from '../call.ts';
 import { registryPrefix } from '../objects/keys.ts';
 
 export interface OpenOptions {
-  /** What cannot be read stays as it is in the cluster. */
+  /**
+   * Whether to skip Secrets that cannot be decrypted, leaving the cluster's current copies unchanged, instead
+   * of failing.
+   */
   withoutSecrets: boolean;
 }
 
-/** Throws ApiError Conflict that names the keys which are missing. What Secrets were before is left out where it cannot be read. */
+/**
+ * Returns the backup with its Secrets decrypted. Throws ApiError Conflict with the IDs of any missing keys.
+ * Historical versions of Secrets that cannot be decrypted are dropped.
+ */
 export async function openEntries(
   { secretKeys, store }: Pick<Backend, 'secretKeys' | 'store'>,
   { entries, ...head }: Backup,

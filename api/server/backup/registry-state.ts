@@ -1,8 +1,8 @@
 /**
- * What the store holds at one moment, for comparing two of them: by key, by uid, and who is made by whom.
+ * A snapshot of the store, indexed by key and by UID, used to compare a backup with the current state.
  *
- * What goes by itself is in no backup, and no restore touches it: leases and whatever hangs on them, events, the API
- * servers that run, requests for certificates.
+ * Transient data is neither backed up nor changed by a restore: Leases, keys attached to a store lease,
+ * Events, API server registrations and CertificateSigningRequests.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -12,11 +12,11 @@ import { isAllocationKey, isClaimKey, kindId, parseStoreKey, registryPrefix } fr
 export interface Entry {
   key: string;
   value: Buffer;
-  /** 0 for what is not in the store. */
+  /** The store revision at which the entry was last modified; 0 for an entry that comes from a backup. */
   modRevision: number;
 }
 
-/** An object as it is stored. */
+/** A store entry that holds an API object, together with the parsed object. */
 export interface Item extends Entry {
   kindId: string;
   object: AnyObject;
@@ -31,13 +31,14 @@ const passingKinds = new Set([
 export function isPassing({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
   if (parsed.type === 'object') return leaseId !== 0 || passingKinds.has(parsed.kindId);
-  // What servers tell each other is about now; records of what objects have belong to the objects.
+  // Of the non-object keys, only allocation and claim records are backed up, because they belong to objects.
+  // The rest is transient coordination state between API servers.
   return !isAllocationKey(key) && !isClaimKey(key);
 }
 
 export class RegistryState {
   readonly objects = new Map<string, Item>();
-  /** Claims and allocations. */
+  /** The entries that are not API objects: node allocation records, and claims on IP addresses and ports. */
   readonly records = new Map<string, Entry>();
   readonly #byUid = new Map<string, Item>();
 
@@ -57,7 +58,10 @@ export class RegistryState {
     }
   }
 
-  /** Undefined for a store that no API server has begun. */
+  /**
+   * The cluster ID, which is the UID of the kube-system namespace. Undefined if no API server has initialized
+   * the store.
+   */
   get cluster(): string | undefined {
     return this.objects.get(clusterKey)?.object.metadata.uid;
   }
@@ -67,10 +71,13 @@ export class RegistryState {
   }
 }
 
-/** Its uid is the cluster's. */
+/** The store key of the kube-system namespace, whose UID identifies the cluster. */
 export const clusterKey = `${registryPrefix}${kindId(names.Namespace)}/kube-system`;
 
-/** The uid of what has made the object, and looks after it. */
+/**
+ * Returns the UID of the object's controller, or else of its first owner. Returns undefined if it has no
+ * owner.
+ */
 export function makerOf({ object }: Item): string | undefined {
   const { ownerReferences = [] } = object.metadata;
   return (ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0])?.uid;

@@ -1,6 +1,7 @@
 /**
- * What objects were before their changes (writes/versions.ts), from a backup. The same cluster still has it; a new one gets it in
- * the order of the changes, by which the newest are kept where there are too many.
+ * Restores object history (writes/versions.ts) from a backup. This is needed only for a new cluster, because
+ * the original cluster still has its history. Versions are written in chronological order, so that the newest
+ * are retained if an object has too many.
  */
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
@@ -21,7 +22,10 @@ export async function putVersions(store: Store, versions: readonly BackupEntry[]
   }
 }
 
-/** The changes of an object are told apart by the revision of their record: no batch has two of them. The newest come last. */
+/**
+ * Splits the versions into transaction batches, oldest first. No batch contains two versions of the same
+ * object, because an object's versions are ordered by the store revision at which they were written.
+ */
 function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> {
   const byObject = new Map<string, BackupEntry[]>();
   for (const version of versions) {
@@ -47,7 +51,10 @@ function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> 
   }
 }
 
-/** Changes within a second are told apart by the revision of what was there before. */
+/**
+ * Sorts an object's versions chronologically. Versions with the same timestamp (one-second resolution) are
+ * ordered by the revision that they replaced.
+ */
 function inOrder(versions: readonly BackupEntry[]): BackupEntry[] {
   const timed = versions.map((entry) => ({
     entry,

@@ -1,12 +1,13 @@
 /**
- * Puts a backup back into the store of a cluster that runs.
+ * Restores a backup into the store of a running cluster:
  *
- *   the key `restoring` appears → every API server answers 503 and keeps its cache as it is → what differs is written,
- *   until nothing does → the key goes → every API server reads the store anew and sends its watchers away with 410
+ * 1. The `restoring` key is created. Every API server responds with 503 and freezes its cache.
+ * 2. The differences are written, repeatedly, until none remain.
+ * 3. The key is deleted. Every API server reloads the store and ends its watches with 410 Gone.
  *
- * Invariants: clients see the state before or the state after, never a part. Versions only grow, so no watch and no
- * precondition from before holds afterwards. When this process dies, the key goes with its lease, and the same restore may
- * be run again: the cluster's identity is written last.
+ * Invariants: clients see the state either before or after the restore, never a partial state. Resource
+ * versions only increase, so earlier watches and preconditions become invalid. If this process dies, the key
+ * expires with its lease, and the restore can be repeated because the cluster ID is written last.
  */
 
 import { sleep } from '../../../lib/clock.ts';
@@ -25,20 +26,26 @@ import { keepRevocations } from './keep-revocations.ts';
 import { clusterKey, isPassing, RegistryState } from './registry-state.ts';
 import { isVersion, putVersions } from './restore-versions.ts';
 
-/** etcd's usual limit is 128 operations, and 1.5 MiB. */
+/** The limits of one restore transaction. By default, etcd allows 128 operations and 1.5 MiB. */
 const stepsAtOnce = 100;
 const bytesAtOnce = 1024 * 1024;
 const listPage = 5000;
-/** How long the servers answer 503 when the one that restores has died. */
+/**
+ * The TTL of the restore lock: how long the API servers keep responding with 503 if the restoring server
+ * dies.
+ */
 const leaseSeconds = 30;
-/** How often this server looks whether its cache has followed. */
+/** How often this server checks whether its watch cache has observed the start or end of the restore. */
 const pollMs = 20;
-/** Requests that were under way may still write once or twice. */
+/**
+ * The maximum number of plan-and-write rounds. More than one can be needed because requests already in flight
+ * may still write.
+ */
 const maxRounds = 20;
 
 type Parts = Pick<Backend, 'store' | 'cache' | 'clock' | 'kinds' | 'logger'>;
 
-/** Everything a backup has, at one revision. */
+/** Returns all store entries that belong in a backup, read at a single revision. */
 export async function storedNow(
   store: Store,
 ): Promise<{ revision: Revision; entries: AsyncGenerator<KeyValue> }> {
@@ -56,7 +63,7 @@ async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<Key
   }
 }
 
-/** What putting it back would write now. */
+/** Returns the writes that restoring the backup would perform now. */
 export async function planRestore(parts: Parts, { entries }: Backup): Promise<Step[]> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
@@ -65,7 +72,10 @@ export async function planRestore(parts: Parts, { entries }: Backup): Promise<St
   return decideRestore(new RegistryState(keepRevocations(saved, now)), now, endingIn(parts));
 }
 
-/** Resolves with the steps of the first round: what has changed. Throws ApiError Conflict while another restore runs. */
+/**
+ * Restores the backup and returns the writes of the first round, which describe what changed. Throws ApiError
+ * Conflict if another restore is in progress.
+ */
 export async function restore(backend: Backend, backup: Backup): Promise<Step[]> {
   const closing = await closeCluster(backend);
   try {
@@ -78,7 +88,8 @@ export async function restore(backend: Backend, backup: Backup): Promise<Step[]>
       for (const batch of batchesOf(steps)) await write(backend.store, batch);
     }
     const { kv: restored } = await backend.store.get(clusterKey);
-    // Of another cluster before: what it remembers, this one does not.
+    // The cluster ID changed, so the backup is from another cluster and its object history must be restored
+    // too.
     if (uidOf(known) !== uidOf(restored)) await putVersions(backend.store, backup.entries.filter(isVersion));
     return written ?? [];
   } finally {
@@ -91,14 +102,14 @@ function uidOf(kv: KeyValue | undefined): string | undefined {
   return kv && (JSON.parse(kv.value.toString()) as AnyObject).metadata.uid;
 }
 
-/** From when it resolves until `open`, no API server lets anybody read or write. */
+/** Takes the restore lock. From then until `open` is called, every API server rejects reads and writes. */
 async function closeCluster({ store, cache, clock, logger }: Parts): Promise<{ open(): Promise<void> }> {
   const leaseId = await store.grantLease(leaseSeconds);
   const { succeeded } = await store.transact({
     compares: [{ key: restoringKey, modRevision: 0 }],
     operations: [{ type: 'put', key: restoringKey, value: Buffer.from('{}'), leaseId }],
   });
-  if (!succeeded) throw new ApiError('Conflict', 'another backup is being put back');
+  if (!succeeded) throw new ApiError('Conflict', 'another restore is already in progress');
   const keeping = new Loop({
     name: 'restore-lease',
     step: async () => {
@@ -121,7 +132,10 @@ async function closeCluster({ store, cache, clock, logger }: Parts): Promise<{ o
   };
 }
 
-/** A step that fails its condition is decided again in the next round. */
+/**
+ * Writes a batch of steps. A step whose revision check fails is skipped, and is planned again in the next
+ * round.
+ */
 async function write(store: Store, steps: readonly Step[]): Promise<void> {
   const { succeeded } = await store.transact({
     compares: steps.map(({ key, modRevision }) => ({ key, modRevision })),
@@ -147,7 +161,7 @@ function* batchesOf(steps: readonly Step[]): Generator<Step[]> {
   yield batch;
 }
 
-/** As a delete would end them. */
+/** Returns a function that marks an object for deletion in the same way as a delete request. */
 function endingIn({ kinds, clock }: Parts): EndObject {
   const byId = new Map<string, AnyKind>();
   for (const { kind } of kinds.all()) if (!kind.viewOf) byId.set(kindId(kind), kind);

@@ -1,10 +1,11 @@
 /**
- * The claims of tasks that are being bound. A claim without a volume gets one with its first task: on that task's
- * node, in the transaction that binds it. From then on its tasks are bound to that node alone. So two tasks of
- * one new claim never end up on two nodes, whoever schedules them.
+ * Handles the PersistentVolumeClaims of tasks that are being bound. An unbound claim gets a local volume on
+ * the node of its first task, in the same transaction that binds that task. Later tasks that use the claim
+ * can be bound only to that node. Two tasks that share a new claim therefore never end up on different nodes,
+ * even with several schedulers.
  *
- *   ClaimSights   what is known of claims and their volumes, from the cache or the store
- *   ClaimPlan     what becomes of them in one try of a transaction
+ * - `ClaimSnapshots` holds the last known state of claims and their volumes, from the cache or the store.
+ * - `ClaimPlan` holds the changes to them in one transaction attempt.
  */
 import { names } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
@@ -25,7 +26,7 @@ import { bytesOf, localVolume } from '../writes/local-volume.ts';
 
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 
-/** A claim as it was last seen, and the volume it names. */
+/** The last known state of a PersistentVolumeClaim and of the volume that it is bound to. */
 interface ClaimSight {
   claim?: PersistentVolumeClaim;
   revision: number;
@@ -50,7 +51,7 @@ export class ClaimSights {
     return sight;
   }
 
-  /** What the store has now of the claims of these tasks. */
+  /** Reloads the PersistentVolumeClaims of these tasks from the store. */
   async fetch(tasks: Iterable<CachedObject | undefined>): Promise<void> {
     const keys = new Set([...tasks].flatMap((task) => (task ? claimKeysOf(parsed<Task>(task)) : [])));
     await Promise.all(
@@ -58,7 +59,7 @@ export class ClaimSights {
     );
   }
 
-  /** The claim is as the store has it; its volume has to be looked up. */
+  /** Records the claim as just read from the store, and reads its volume from the store as well. */
   async learn(key: string, kv: KeyValue | undefined): Promise<void> {
     const claim = kv && CachedObject.fromStore(key, kv);
     const { volumeName } = sightOf(claim, () => undefined).claim?.spec ?? {};
@@ -86,15 +87,15 @@ function sightOf(
   return { claim: seen, revision: claim.revision, ...(volume ? { volume: parsed(volume) } : {}) };
 }
 
-/** What a task gets with its bind. */
+/** The volumes that a task gets when it is bound to a node. */
 export interface TaskClaims {
-  /** For its spec. */
+  /** The host path of each claim's volume, keyed by claim name. Stored in the task's `spec.claimPaths`. */
   paths: Record<string, string>;
-  /** For its record. */
+  /** The `namespace/name` keys of the claims. Stored in the task's entry in the node allocation record. */
   keys: string[];
-  /** Made for it, by the keys of the claims. */
+  /** The volumes to create for this task, keyed by the claim's `namespace/name`. */
   made: Map<string, PersistentVolume>;
-  /** Of the node's disk, for what is made. */
+  /** The disk space, in bytes, that the new volumes take on the node. */
   bytes: number;
 }
 
@@ -107,7 +108,10 @@ export class ClaimPlan {
     this.#sights = sights;
   }
 
-  /** What the task would get on the node, or why it cannot be there. Changes nothing. */
+  /**
+   * Returns the volumes that the task would get on the node, or a message explaining why it cannot be bound
+   * there. Has no side effects.
+   */
   look(task: Task, node: string, space: NodeSpace): TaskClaims | string {
     const looked: TaskClaims = { paths: {}, keys: claimKeysOf(task), made: new Map(), bytes: 0 };
     for (const key of looked.keys) {
@@ -127,7 +131,7 @@ export class ClaimPlan {
     return looked;
   }
 
-  /** The task gets what `look` gave. */
+  /** Adds the result of `look` to the plan, and charges the new volumes to the node's disk. */
   take({ keys, made }: TaskClaims, { allocation, used }: NodeSpace): void {
     for (const key of keys) this.#used.add(key);
     for (const [key, volume] of made) {
@@ -138,7 +142,10 @@ export class ClaimPlan {
     }
   }
 
-  /** Those of the claims first: `learn` is told what they found. */
+  /**
+   * The transaction's preconditions. Those for the claims come first, because `learn` expects their results
+   * in that order.
+   */
   get compares(): Compare[] {
     return [
       ...[...this.#used].map((key) => ({
@@ -173,37 +180,40 @@ export class ClaimPlan {
   ): PersistentVolume | string {
     const { volumeName, storageClassName = '', accessModes } = claim.spec;
     const { cache, clock, random } = this.#sights.backend;
-    if (volumeName !== undefined) return `waits for volume ${volumeName}`;
+    if (volumeName !== undefined) return `is waiting for volume ${volumeName}`;
     const more = wantsMore(claim);
     if (more !== undefined) return more;
     const found = cache.kind(names.StorageClass).get(storageClassName);
     const storageClass = found && parsed<StorageClass>(found);
     if (storageClass?.provisioner !== localProvisioner)
-      return `has no volume, and class ${JSON.stringify(storageClassName)} makes none`;
+      return `has no volume, and StorageClass ${JSON.stringify(storageClassName)} does not provision one`;
     if (accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
-      return 'asks for a volume of many nodes, and local volumes are on one';
+      return 'requests a multi-node access mode, which local volumes do not support';
     if (space.volumeDirectory === undefined)
-      return `cannot be on node ${node}, which has no place for volumes`;
+      return `cannot be provisioned on node ${node}, which has no volume directory`;
     const volume = localVolume(claim, storageClass, { node, directory: space.volumeDirectory });
     stampObject(volume as unknown as AnyObject, { nowMs: clock.now(), random });
     return volume;
   }
 }
 
-/** Why a task cannot have the claim on that node, following its name. */
+/**
+ * Returns why a task cannot use the claim on the node, as a phrase that follows the claim's name, or
+ * undefined if it can.
+ */
 function claimProblem(
   { metadata, spec }: PersistentVolumeClaim,
   volume: PersistentVolume,
   { node, key, space }: { node: string; key: string; space: NodeSpace },
 ): string | undefined {
   if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
-  if (volume.spec.claimRef?.uid !== metadata.uid) return `waits for volume ${volume.metadata.name}`;
+  if (volume.spec.claimRef?.uid !== metadata.uid) return `is waiting for volume ${volume.metadata.name}`;
   const place = volume.spec.local && nodeOfVolume(volume);
   if (place === undefined) return 'has a volume that no node can mount';
   if (place !== node) return `is on node ${place}`;
   if (!spec.accessModes.includes('ReadWriteOncePod')) return undefined;
   const holder = Object.entries(space.allocation.tasks).find(([, { claims = [] }]) => claims.includes(key));
-  return holder && `is for one task, and ${holder[0]} has it`;
+  return holder && `is ReadWriteOncePod and already in use by task ${holder[0]}`;
 }
 
 function parsed<T>(object: CachedObject): T {

@@ -1,9 +1,11 @@
 /**
- * One transaction of a plan: tasks bound to one node, or, all or nothing, to many. It compares the tasks, the
- * nodes and the nodes' allocation records, and writes the tasks and the records: with any number of schedulers
- * and servers, what is bound to a node never exceeds what it has, at any revision (guarantee R6). Conflicts
- * are per node; there is no lock over the cell (Omega, EuroSys'13 section 3.4). Fixes the race that Nomad's
- * plan check leaves open.
+ * One store transaction of a scheduler plan. It binds tasks to one node, or atomically to several nodes. The
+ * transaction checks the revisions of the tasks, the nodes and the nodes' allocation records, and writes the
+ * tasks and the records. As a result, the tasks bound to a node never exceed its capacity at any revision,
+ * with any number of schedulers and API servers (guarantee R6).
+ *
+ * Conflicts are detected per node; there is no cluster-wide lock (Omega, EuroSys'13 section 3.4). This closes
+ * the race that Nomad's plan check leaves open.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -43,14 +45,17 @@ import { ClaimPlan, ClaimSights, type TaskClaims } from './bind-claims.ts';
 export interface BindRequest {
   namespace: string;
   name: string;
-  /** Must still be the task's, when given. */
+  /** If set, the bind succeeds only if the task still has this UID. */
   uid?: string;
   node: string;
-  /** It gets cpu and memory that others reserve and do not use. */
+  /**
+   * Whether the task runs on reclaimed resources: CPU and memory that other tasks have requested but do not
+   * use.
+   */
   lent?: boolean;
 }
 
-/** Undefined: bound. */
+/** The result of one bind: an error, or undefined if the task was bound. */
 export type BindOutcome = ApiError | undefined;
 
 export type BindBackend = Pick<
@@ -59,9 +64,12 @@ export type BindBackend = Pick<
 >;
 
 export interface BindRules {
-  /** None is bound unless all are. */
+  /** Whether the binds are all-or-nothing. */
   atomic: boolean;
-  /** Refuses nodes whose allocation was changed after this revision, whether or not the tasks would fit. */
+  /**
+   * If set, binds to a node whose allocation changed after this revision are rejected, even if the tasks
+   * would fit.
+   */
   revision: number | undefined;
 }
 
@@ -70,11 +78,11 @@ const maxAttempts = 16;
 interface Accepted {
   request: BindRequest;
   task: CachedObject;
-  /** As it is stored. */
+  /** The bound task, encoded for the store. */
   value: Buffer;
 }
 
-/** A node as it was last seen: in the cache, or in the store. */
+/** The last known state of a node and its allocation record, from the cache or the store. */
 interface SeenNode {
   node: CachedObject | undefined;
   record: AllocationRecord | PlannedRecord | undefined;
@@ -83,12 +91,15 @@ interface SeenNode {
 interface Verdict {
   accepted: Accepted[];
   refused: Map<BindRequest, ApiError>;
-  /** Of the nodes that get a task: what is set aside on them from now on. */
+  /** The updated allocation of each node that receives a task, keyed by node name. */
   allocations: Map<string, Allocation>;
   claims: ClaimPlan;
 }
 
-/** From the first look at the cache to the outcomes. */
+/**
+ * Binds a set of tasks. It decides on cached state first, and retries with fresh state from the store after a
+ * conflict.
+ */
 export class BindTransaction {
   readonly #backend: BindBackend;
   readonly #rules: BindRules;
@@ -96,7 +107,10 @@ export class BindTransaction {
   readonly #nodes = new Map<string, SeenNode>();
   readonly #tasks = new Map<string, CachedObject | undefined>();
   readonly #claims: ClaimSights;
-  /** Whether everything above was read from the store: only then a refusal is final. */
+  /**
+   * Whether the nodes, tasks and claims were read from the store rather than the cache. Only then is a
+   * rejection final.
+   */
   #fresh = false;
 
   constructor(backend: BindBackend, requests: readonly BindRequest[], rules: BindRules) {
@@ -113,14 +127,21 @@ export class BindTransaction {
     }
   }
 
-  /** Rejects when the store fails: those that have no outcome yet may be bound or not, as the error says. */
+  /**
+   * Runs the transaction and records each bind's result in `outcomes`. Rejects if the store fails; binds
+   * without an outcome may or may not have been committed, depending on the error.
+   */
   async run(outcomes: Map<BindRequest, BindOutcome>): Promise<void> {
     for (let attempt = 0; attempt < maxAttempts && this.#open.length > 0; attempt++)
       await this.#attempt(outcomes);
     for (const request of this.#open)
       outcomes.set(
         request,
-        conflict(names.Task, request.name, 'the node or the task keeps changing; please try again'),
+        conflict(
+          names.Task,
+          request.name,
+          'the node or the task was modified concurrently too many times; please try again',
+        ),
       );
   }
 
@@ -192,7 +213,7 @@ export class BindTransaction {
       return conflict(
         names.Node,
         name,
-        `what is bound to it changed at revision ${record.modRevision}, after ${revision}`,
+        `the node's allocation changed at revision ${record.modRevision}, after the plan's revision ${revision}`,
       );
     const allocation = readAllocation(record);
     return { allocation, used: sumOf(allocation), ...node.fact(supplyOf) };
@@ -228,7 +249,7 @@ export class BindTransaction {
     return result;
   }
 
-  /** A lost race tells what is there now. */
+  /** Updates the known nodes, tasks and claims from the current values that a failed transaction returned. */
   async #learn({ accepted, allocations, claims }: Verdict, current: (KeyValue | undefined)[]): Promise<void> {
     const count = allocations.size;
     for (const [index, name] of [...allocations.keys()].entries()) {
@@ -240,7 +261,8 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // The tasks that were refused on cached state are read when their turn comes.
+    // Tasks that were rejected based on cached state were not in the transaction, so they must still be read
+    // from the store later.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -270,17 +292,20 @@ function keyOf({ namespace, name }: BindRequest): string {
   return `${namespace}/${name}`;
 }
 
-/** Nothing speaks against this bind but that others of its plan were refused. */
+/**
+ * Returns the error for a valid bind that fails only because other binds of its all-or-nothing plan were
+ * rejected.
+ */
 function thrownAway({ name }: BindRequest, refused: ReadonlyMap<BindRequest, ApiError>): ApiError {
   const [first] = refused.values();
   return conflict(
     names.Task,
     name,
-    `the plan is all or nothing, and ${refused.size} of its binds were refused: ${first?.message}`,
+    `the plan is all-or-nothing, and ${refused.size} of its binds were rejected: ${first?.message}`,
   );
 }
 
-/** What the node has to give; for `CachedObject.fact`. */
+/** Returns the resources that a node offers to tasks. Meant to be memoized with `CachedObject.fact`. */
 export function supplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
   const { status } = node as unknown as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
@@ -306,32 +331,44 @@ function taskRefusal(
   if (spec.nodeName !== undefined)
     return conflict(names.Task, name, `it is already bound to node ${spec.nodeName}`);
   if ((spec.schedulingGates ?? []).length > 0)
-    return conflict(names.Task, name, 'its scheduling gates hold it back');
-  if (isTerminal(status.phase)) return conflict(names.Task, name, `it is over (${status.phase})`);
+    return conflict(names.Task, name, 'it still has scheduling gates');
+  if (isTerminal(status.phase))
+    return conflict(names.Task, name, `it has already terminated (${status.phase})`);
   if (lent && !mayBorrow(spec))
-    return conflict(names.Task, name, 'it may not use what others reserve (its band, lentRoom, or no job)');
+    return conflict(
+      names.Task,
+      name,
+      'it may not use reclaimed resources, because of its priority band or spec.lentRoom, or because it belongs to no job',
+    );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
-    return conflict(names.Task, name, `node ${node} still holds what an earlier task of that name took`);
+    return conflict(
+      names.Task,
+      name,
+      `node ${node} still has resources allocated to an earlier task with the same name`,
+    );
   return undefined;
 }
 
 interface Fit {
-  /** With ports in place of those it left open. */
+  /** The task with its dynamic host ports allocated. */
   placed: Task;
   wanted: TaskAllocation;
   claimed: TaskClaims;
-  /** Of the node's own room, by the names of roomOf. */
+  /** The amounts charged to the node's own capacity, keyed by resource name. */
   taken: ResourceAmounts;
 }
 
-/** What the task gets on the node, or why it cannot be there. Changes nothing. */
+/**
+ * Returns the resources that the task would be allocated on the node, or a message explaining why it does not
+ * fit. Has no side effects.
+ */
 function fitOf(
   task: Task,
   { node, lent }: BindRequest,
   { space, claims }: { space: NodeSpace; claims: ClaimPlan },
 ): Fit | string {
   const placed = withAllottedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
-  if (!placed) return 'all ports that are allotted are taken';
+  if (!placed) return 'all dynamic host ports are in use';
   const claimed = claims.look(placed, node, space);
   if (typeof claimed === 'string') return claimed;
   const own = taskAllocation(placed);
@@ -342,12 +379,13 @@ function fitOf(
     unit === undefined ? own.requests : takenWithUnit(space.allocation.tasks, unit, own.requests);
   const problem = misfit(space, ofTheNode(asked, fromNode, claimed.bytes));
   const taken = unit === undefined ? takenBy(asked) : fromNode;
-  return problem ?? (wanted ? { placed, wanted, claimed, taken } : 'no device has so much free');
+  return problem ?? (wanted ? { placed, wanted, claimed, taken } : 'no device has enough free capacity');
 }
 
 /**
- * What the node itself must have for the task: all but what a unit gives, and the space of volumes that are made for it,
- * which keep it when the task is gone.
+ * Returns the resources that must be free on the node itself: the task's requests that its reservation unit
+ * does not cover, plus the disk space of its new volumes. Those volumes keep their space after the task is
+ * deleted.
  */
 function ofTheNode(
   { unit: _unit, ...own }: TaskAllocation,

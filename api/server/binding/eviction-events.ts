@@ -1,8 +1,8 @@
 /**
- * Tells people why tasks were evicted: an Event for each, from the server that ended them. A scheduler would need a
- * request for every victim.
+ * Records an Event for each evicted task. The API server that performs the eviction writes it, because a
+ * scheduler would need one extra request per victim.
  *
- * Invariant: an eviction stands, whether or not its Event can be written.
+ * Invariant: an eviction takes effect even if its Event cannot be written.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { type Event, eventKind } from '../../kinds/history/event.ts';
@@ -18,12 +18,15 @@ const atOnce = 32;
 const maxMessageLength = 1024;
 
 interface Teller {
-  /** Who decided it. */
+  /** The component that decided on the eviction. */
   component: string;
   type: Event['type'];
 }
 
-/** `victims` as they were told to end, with the reason in their status. */
+/**
+ * Creates an Event for each evicted task. `victims` are the tasks as updated by the eviction, with the reason
+ * in their status.
+ */
 export async function reportEvictions(
   { objects, clock, random, logger }: Pick<Backend, 'objects' | 'clock' | 'random' | 'logger'>,
   victims: readonly Task[],
@@ -35,12 +38,15 @@ export async function reportEvictions(
     try {
       await objects.create(kind, event, { dryRun: false });
     } catch (error) {
-      logger.warn({ task: keyOf(victim), err: error }, 'event of an eviction not written');
+      logger.warn({ task: keyOf(victim), err: error }, 'failed to record the event for an eviction');
     }
   });
 }
 
-/** A task is evicted once, so its uid names the Event. */
+/**
+ * Builds the Event for an evicted task. Its name includes the task's UID, which makes it unique because a
+ * task is evicted only once.
+ */
 function evictionEvent(
   { metadata, spec, status }: Task,
   { component, type }: Teller,

@@ -1,6 +1,7 @@
 /**
- * Tasks that are made on their node: whoever may bind tasks says `spec.nodeName` at once, and the task, and what it takes of
- * the node, are stored in one transaction. Some are made first and bound then (kinds/reservations/late-binding.ts).
+ * Handles tasks that are created with `spec.nodeName` already set, which requires permission to bind tasks.
+ * The task and its allocation on the node are stored in one transaction. Some tasks cannot use this path and
+ * must be bound after creation (kinds/reservations/late-binding.ts).
  */
 import { names } from '../../kinds/names.ts';
 import { whyBoundLater } from '../../kinds/reservations/late-binding.ts';
@@ -14,7 +15,11 @@ import type { Placement } from '../writes/allocated-writes.ts';
 import { misfit, sumOf, taskAllocation } from '../writes/allocation.ts';
 import { supplyOf } from './bind-transaction.ts';
 
-/** Undefined for what has no node yet. Notes on the task that it is scheduled. Throws ApiError Conflict. */
+/**
+ * Returns the node allocation step for a task that is created with `spec.nodeName`, and sets its Scheduled
+ * condition. Returns undefined for any other object. Throws ApiError Conflict if the task must be bound after
+ * creation.
+ */
 export function placementOf(
   { served, backend }: Pick<Call, 'served' | 'backend'>,
   object: AnyObject,
@@ -27,7 +32,7 @@ export function placementOf(
   const held = taskAllocation(task);
   const obstacle = whyBoundLater(task);
   if (obstacle !== undefined)
-    throw conflict(names.Task, name, `${obstacle}: make it without spec.nodeName, and bind it then`);
+    throw conflict(names.Task, name, `${obstacle}; create it without spec.nodeName, then bind it`);
   const scheduled = { type: 'Scheduled', status: 'True' } as const;
   task.status.conditions = withCondition(task.status.conditions, scheduled, backend.clock.now());
   const key = keyOf(task);
@@ -36,7 +41,7 @@ export function placementOf(
     take: (allocation, host) => {
       const used = sumOf(allocation);
       const why = Object.hasOwn(allocation.tasks, key)
-        ? 'it still holds what an earlier task of that name took'
+        ? 'the node still has resources allocated to an earlier task with the same name'
         : misfit({ allocation, used, ...host.fact(supplyOf) }, held);
       if (why !== undefined) throw conflict(names.Task, name, `it does not fit on node ${node}: ${why}`);
       return { ...allocation, tasks: { ...allocation.tasks, [key]: held } };

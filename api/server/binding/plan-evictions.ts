@@ -1,8 +1,10 @@
 /**
- * The evicting half of plans: tasks are told to end, with the reason in their status and their grace period,
- * and the tasks they make room for are nominated for their nodes, all at one revision or not at all. Disruption
- * budgets are kept, but for evictions that say they override them. Nothing that is set aside on a node changes here:
- * room comes when the agents have stopped the tasks (guarantee R8).
+ * Performs the evictions of a scheduler plan. In one atomic write, the victims are marked for deletion with
+ * their grace period and the reason in their status, and the preempting tasks are nominated for their nodes.
+ * Disruption budgets are respected unless an eviction explicitly overrides them.
+ *
+ * Node allocations do not change here: the capacity is released only after the node agents have stopped the
+ * victims (guarantee R8).
  */
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -22,12 +24,12 @@ import { reportEvictions } from './eviction-events.ts';
 export interface EvictionRequest {
   namespace: string;
   name: string;
-  /** Must still be the task's, when given. */
+  /** If set, the task is evicted only if it still has this UID. */
   uid?: string;
-  /** One CamelCase word, and the same for people. */
+  /** The reason for the eviction as one CamelCase word; `message` is the human-readable explanation. */
   reason: string;
   message: string;
-  /** It goes although its disruption budget cannot spare it. */
+  /** Whether to evict the task even if that violates its disruption budget. */
   overridesBudget: boolean;
 }
 
@@ -46,25 +48,33 @@ type TaskReader = (key: string) => CachedObject | undefined;
 const maxAttempts = 16;
 
 /**
- * Throws ApiError NotFound or Conflict when a task cannot be nominated, TooManyRequests when a budget cannot spare
- * one. A task to evict that is gone, over, or ending already is as good as evicted; one that is not bound yet, as its
- * bind is still under way, is a Conflict: it would run after all, and be waited for in vain.
+ * Evicts the victims and nominates the preempting tasks. Throws ApiError NotFound or Conflict if a task
+ * cannot be nominated, and TooManyRequests if an eviction would violate a disruption budget.
+ *
+ * A victim that is already deleted, finished or terminating counts as evicted. A victim whose bind is still
+ * in flight causes a Conflict: it would otherwise start running, and the preempting task would wait for it in
+ * vain.
  */
 export async function evictAndNominate(backend: BindBackend, requests: Requests): Promise<void> {
   const disruptions = requests.evictions.map((eviction) => ({
     key: keyOf(eviction),
     overrides: eviction.overridesBudget,
   }));
-  // The tasks to end, and what protects them, may have been written through another server just now.
+  // Wait for the cache, because the victims or their disruption budgets may just have been written through
+  // another API server.
   if (disruptions.length > 0) await backend.cache.waitUntilCurrent();
   const written = await backend.disruptions.keep(disruptions, (guard) => actWithin(guard, backend, requests));
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // The first is a task that is nominated, if any is: its scheduler decided this.
+  // Nominated tasks come first in `written`, so the Events are attributed to the preempting task's scheduler,
+  // if there is one.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }
 
-/** Gives the tasks as written, those that are nominated first. */
+/**
+ * Commits the nominations and evictions, retrying on conflicts. Returns the updated tasks, with the nominated
+ * tasks first.
+ */
 async function actWithin(guard: Guard, backend: BindBackend, requests: Requests): Promise<Task[]> {
   const { cache, clock } = backend;
   const keys = [...requests.binds, ...requests.evictions].map(keyOf);
@@ -75,10 +85,17 @@ async function actWithin(guard: Guard, backend: BindBackend, requests: Requests)
     if (writes && (await commit(backend, writes, await guard()))) return writes.map(({ next }) => next);
     read = await fetched(backend, keys);
   }
-  throw conflict(names.Task, requests.binds[0]?.name ?? '', 'the tasks keep changing; please try again');
+  throw conflict(
+    names.Task,
+    requests.binds[0]?.name ?? '',
+    'the tasks were modified concurrently too many times; please try again',
+  );
 }
 
-/** On what the cache has an error proves nothing, and neither does a missing task. */
+/**
+ * Computes the writes from cached state. Returns undefined on an error or a missing task, because the cache
+ * may be stale and the caller must retry from the store.
+ */
 function triedOn(requests: Requests, read: TaskReader, nowMs: number): Write[] | undefined {
   try {
     return requests.evictions.every((eviction) => read(keyOf(eviction)))
@@ -135,20 +152,21 @@ async function fetched({ writes: store }: BindBackend, keys: readonly string[]):
   return (key) => tasks.get(key);
 }
 
-/** The task with the node it waits for. */
+/** Returns the task with `status.nominatedNodeName` set to the node that it is waiting for. */
 function nominated(task: Task, { name, uid, node }: BindRequest): Task {
   checkPreconditions(names.Task, task as unknown as AnyObject, { uid });
   const { metadata, spec, status } = task;
   if (metadata.deletionTimestamp !== undefined) throw conflict(names.Task, name, 'it is being deleted');
   if (spec.nodeName !== undefined)
     throw conflict(names.Task, name, `it is already bound to node ${spec.nodeName}`);
-  if (isTerminal(status.phase)) throw conflict(names.Task, name, `it is over (${status.phase})`);
+  if (isTerminal(status.phase))
+    throw conflict(names.Task, name, `it has already terminated (${status.phase})`);
   return { ...task, status: { ...status, nominatedNodeName: node } };
 }
 
 /**
- * The task told to end; undefined when there is nothing to tell. It gets a second at least, so that it is
- * its agent, not the server, that says when it has ended.
+ * Returns the task marked for deletion, or undefined if it needs no eviction. The grace period is at least
+ * one second, so that the node agent, not the API server, reports when the task has terminated.
  */
 function evicted(
   task: Task,

@@ -1,11 +1,13 @@
 /**
- * Plans: what a scheduler decided from its view of the cell, handed in as a whole and checked against the
- * truth (shared state, Omega, EuroSys'13). Any number of schedulers may hand in plans at once.
+ * Commits plans. A plan is a batch of decisions that a scheduler made from its own view of the cluster, and
+ * the API server validates it against the current state (shared-state scheduling; Omega, EuroSys'13). Any
+ * number of schedulers may submit plans concurrently.
  *
- *   binds only        the tasks are bound, one transaction per node, or one over all (AllOrNothing)
- *   with evictions    the evicted tasks are told to end, and the task of the bind (AllOrNothing: those of all)
- *                     nominated for its node, at one revision; room is free only when the agents have said so
- *                     (guarantee R8), and then a plan without evictions binds
+ * - Without evictions, the tasks are bound in one transaction per node, or in a single transaction in
+ *   AllOrNothing mode.
+ * - With evictions, one atomic write marks the victims for deletion and nominates the preempting task (in
+ *   AllOrNothing mode, all tasks) for its node. The capacity is free only after the node agents confirm that
+ *   the victims have stopped (guarantee R8). A later plan without evictions then binds the task.
  */
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
@@ -20,32 +22,38 @@ import {
 import { type EvictionRequest, evictAndNominate } from './plan-evictions.ts';
 
 export interface Plan {
-  /** Whether one refused bind refuses all. */
+  /** Whether one rejected bind fails the whole plan (AllOrNothing) or only that bind (Incremental). */
   mode: 'AllOrNothing' | 'Incremental';
   /**
-   * Refuse every node whose allocation changed after this revision (coarse conflict detection, for decisions
-   * that depend on more than room); absent: refuse only what does not fit any more.
+   * If set, binds to any node whose allocation changed after this revision are rejected. This coarse conflict
+   * detection is for decisions that depend on more than free capacity. If unset, only binds that no longer
+   * fit are rejected.
    */
   revision: number | undefined;
   binds: readonly PlannedBind[];
-  /** Of an AllOrNothing plan as a whole, beside those of its binds. */
+  /**
+   * Evictions that belong to an AllOrNothing plan as a whole, in addition to those of its individual binds.
+   */
   evictions: readonly EvictionRequest[];
 }
 
 export interface PlannedBind extends BindRequest {
-  /** Those that are in its way. */
+  /** The tasks that must be evicted to free capacity for this bind. */
   evictions: readonly EvictionRequest[];
 }
 
-/** etcd takes 128 operations in a transaction; each task is one compare and one put. */
+/**
+ * The maximum number of tasks bound in one transaction. etcd allows 128 operations, and each task needs one
+ * compare and one put.
+ */
 const tasksPerTransaction = 60;
 const nodesAtOnce = 32;
 
 type Outcomes = Map<BindRequest, BindOutcome>;
 
 /**
- * Outcomes in the order of the binds. Rejects when the evictions of an AllOrNothing plan cannot be done, and then
- * none was.
+ * Commits a plan and returns the outcome of each bind, in order. Rejects if the evictions of an AllOrNothing
+ * plan fail, in which case no task was evicted.
  */
 export async function commitPlan(backend: BindBackend, plan: Plan): Promise<BindOutcome[]> {
   const outcomes: Outcomes = new Map();
@@ -69,7 +77,7 @@ async function bindEach(backend: BindBackend, { revision, binds }: Plan, outcome
   });
 }
 
-/** One transaction, when it is its turn at the nodes. */
+/** Binds the tasks in one transaction, after waiting for this server's other writes to the same nodes. */
 async function bindAtOnce(
   backend: BindBackend,
   binds: readonly BindRequest[],
@@ -83,7 +91,10 @@ async function bindAtOnce(
   }
 }
 
-/** Tasks with claims go one by one: each may write several objects more. */
+/**
+ * Splits a node's binds into batches that fit in one transaction. A task with PersistentVolumeClaims gets its
+ * own batch, because it may write several additional objects.
+ */
 function inPortions({ cache }: BindBackend, list: readonly BindRequest[]): BindRequest[][] {
   const hasClaims = ({ namespace, name }: BindRequest): boolean =>
     cache.kind(names.Task).get(`${namespace}/${name}`)?.bytes.includes('"persistentVolumeClaim"') ?? false;

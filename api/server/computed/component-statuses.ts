@@ -1,6 +1,6 @@
 /**
- * get and list of core/v1 ComponentStatus: the scheduler and the controllers work while one of them renews the Lease
- * that their leader holds, the store when it has just answered.
+ * Serves get and list for core/v1 ComponentStatus. The scheduler and the controller manager are healthy while
+ * their leader keeps renewing its Lease. The store is healthy if it responds during the request.
  */
 
 import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
@@ -13,7 +13,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { listAnswer, objectAnswer } from '../responses/answer.ts';
 
-/** Kubernetes' names for them, and who leads them here. */
+/** Maps each Kubernetes component name to the name of its leader election Lease in Gantry. */
 const leases = { 'controller-manager': 'gantry-controllers', scheduler: 'gantry-scheduler' };
 
 export function isComponentsPath({ group, resource }: Call['path']): boolean {
@@ -51,8 +51,8 @@ function leaseProblem({ cache, clock }: Backend, name: string): string | undefin
   const lease = cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse() as unknown as
     | Lease
     | undefined;
-  if (!lease?.spec.holderIdentity) return 'nobody leads';
+  if (!lease?.spec.holderIdentity) return 'no leader is elected';
   const { holderIdentity, renewTime = '', leaseDurationSeconds = 0 } = lease.spec;
   const isFresh = clock.now() - Date.parse(renewTime) <= leaseDurationSeconds * 1000;
-  return isFresh ? undefined : `${holderIdentity} has renewed its Lease last at ${renewTime}`;
+  return isFresh ? undefined : `leader ${holderIdentity} has not renewed its Lease since ${renewTime}`;
 }

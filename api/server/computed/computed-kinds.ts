@@ -1,5 +1,6 @@
 /**
- * Kinds that are served like others and not stored: component statuses. They are read and watched with the same verbs as all others.
+ * A kind that is computed on request rather than stored; currently only ComponentStatus. It is read and
+ * watched with the same verbs as stored kinds.
  */
 
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
@@ -11,13 +12,16 @@ import type { ServedKind } from '../objects/kind-table.ts';
 import { compileSchema } from '../schema/schema.ts';
 
 interface ComputedKind extends ServedKind {
-  /** To whoever writes one. */
+  /** The error returned for a verb that the kind does not support, such as a write. */
   refusal: ApiError;
 }
 
 const readVerbs = ['get', 'list', 'watch'];
 
-/** Undefined for what nobody knows. Throws ApiError NotFound or MethodNotAllowed, which say what to write instead. */
+/**
+ * Returns the computed kind at the path, or undefined if there is none. Throws ApiError MethodNotAllowed if
+ * the kind does not support the verb.
+ */
 export function computedKind({ group, version, resource }: ResourcePath, verb: Verb): ServedKind | undefined {
   const computed = kinds.get(`${group}/${version}/${resource}`);
   if (!computed) return undefined;

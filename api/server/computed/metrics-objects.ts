@@ -1,4 +1,4 @@
-/** Summaries of agents as objects of metrics.k8s.io. Pure. */
+/** Converts the usage summaries of node agents into metrics.k8s.io objects. Pure functions. */
 import { apiVersionOf } from '../../kinds/names.ts';
 import { nodeMetricsKind } from '../../kinds/nodes/resource-metrics.ts';
 import { diskBandwidth, networkBandwidth } from '../../kinds/tasks/bandwidth.ts';
@@ -8,13 +8,16 @@ import type { NodeSummary, Usage } from '../agents/node-summary.ts';
 
 const apiVersion = apiVersionOf(nodeMetricsKind);
 
-/** Undefined while nothing was measured. */
+/** Returns the NodeMetrics of a node, or undefined if its usage has not been measured yet. */
 export function nodeMetrics(of: ObjectMeta, { node }: NodeSummary): AnyObject | undefined {
   const usage = usageOf(node);
   return usage && { kind: 'NodeMetrics', apiVersion, metadata: metadataOf(of), ...timeOf(node), usage };
 }
 
-/** `kind`: PodMetrics or TaskMetrics. Undefined while nothing was measured. */
+/**
+ * Returns the metrics of a task as the given `kind` (PodMetrics or TaskMetrics), or undefined if its usage
+ * has not been measured yet.
+ */
 export function taskMetrics(kind: string, of: ObjectMeta, { pods }: NodeSummary): AnyObject | undefined {
   const task = pods.find(({ podRef }) => podRef.uid === of.uid);
   if (!task) return undefined;

@@ -1,6 +1,7 @@
 /**
- * GET with `?at=…` (milliseconds since 1970): objects as they were then, weeks back. What each change after that moment found is on
- * record (writes/versions.ts); whatever has not changed since is as it is now.
+ * Serves point-in-time reads: a GET with `?at=…` (milliseconds since the epoch) returns objects as they were
+ * at that time, up to weeks ago. The history (writes/versions.ts) records each object's state before every
+ * change. An object that has not changed since that time is returned in its current state.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
@@ -24,11 +25,14 @@ export function asksForPast({ verb, path, query }: Call): boolean {
 export async function answerPast(call: Call): Promise<ApiResponse> {
   const { backend, served, user, path, query } = call;
   const { kind } = served;
-  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'nodes need no past');
+  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
   if (!isRemembered(kind))
-    throw new ApiError('Expired', `what ${kind.plural} were is remembered for minutes alone`);
+    throw new ApiError(
+      'Expired',
+      `no long-term history is recorded for ${kind.plural}; only revisions from the last few minutes are available`,
+    );
   const atMs = countOf(query, 'at');
-  if (atMs === undefined) throw badParameter('at', '', 'must be milliseconds since 1970');
+  if (atMs === undefined) throw badParameter('at', '', 'must be a time in milliseconds since the Unix epoch');
   const name = path.name === undefined ? undefined : keyOfCall(call);
   await backend.cache.waitUntilCurrent();
   const stored = await objectsAt(call, { atMs, ...(name === undefined ? {} : { key: name }) });
@@ -54,7 +58,7 @@ async function objectsAt(
   const later = new Map<string, PastVersion>();
   for await (const kv of allUnder(backend.store, key === undefined ? prefix : versionsKey(kind, key))) {
     const version = readVersion(kv);
-    // Of what is not known, the next that is known counts.
+    // Skip versions that cannot be decrypted; the next readable version is used instead.
     if (version.unreadable !== undefined || Date.parse(version.time) <= atMs) continue;
     const changed = kv.key.slice(versionsPrefix(kind).length, kv.key.lastIndexOf('/'));
     const known = later.get(changed);
@@ -65,7 +69,7 @@ async function objectsAt(
   for (const object of key === undefined ? cache.list({ namespace }) : [cache.get(key)]) {
     if (!object || later.has(object.key)) continue;
     const parsed = object.parse();
-    // Of what a controller makes, nothing is on record.
+    // Omit controller-owned objects, because no history is recorded for them.
     const isKnown = controllerOf(parsed) === undefined;
     if (isKnown && Date.parse(parsed.metadata.creationTimestamp ?? '') <= atMs)
       objects.set(object.key, object);

@@ -1,6 +1,6 @@
 /**
- * GET of one object with `?versions=true`: what is kept of its past, the newest change first; also of what is deleted. Whoever may
- * read the object may read its past.
+ * Serves an object's history: a GET with `?versions=true` returns its recorded versions, newest first, even
+ * if the object has been deleted. Permission to read the object includes its history.
  */
 import { flagOf } from '../../meta/query-values.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
@@ -16,7 +16,7 @@ export function asksForVersions({ verb, path, query }: Call): boolean {
 
 export async function answerVersions(call: Call): Promise<ApiResponse> {
   const { backend, served, user } = call;
-  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'nodes need no past');
+  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
   const { items, revision } = await backend.store.list(versionsKey(served.kind, keyOfCall(call)));
   const since = (await pastBegins(backend, readOf(call))) ?? '';
   const readable = items

@@ -1,6 +1,7 @@
 /**
- * get and list of metrics.k8s.io/v1beta1: objects are selected like the nodes and tasks they are about, then
- * the agents concerned are asked. Who does not answer is left out: some numbers are better than none.
+ * Serves get and list for metrics.k8s.io/v1beta1. It selects the matching nodes or tasks, then queries the
+ * agents of those nodes. Nodes whose agent does not respond are omitted, so that the request still returns
+ * partial results.
  */
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
@@ -25,14 +26,20 @@ export function isMetricsPath({ group, version }: Call['path']): boolean {
   return group === metricsGroup && version === metricsKinds[0]?.version;
 }
 
-/** Throws ApiError NotFound or MethodNotAllowed. */
+/**
+ * Handles a metrics.k8s.io request. Throws ApiError NotFound for an unknown resource or object, and
+ * MethodNotAllowed for verbs other than get and list.
+ */
 export async function answerMetrics(call: MetricsCall): Promise<ApiResponse> {
   const { path, verb } = call;
   const kind = metricsKinds.find(({ plural }) => plural === path.resource);
   if (!kind || path.subresource !== undefined || (!kind.namespaced && path.namespace !== undefined))
     throw new ApiError('NotFound', 'the server could not find the requested resource');
   if (verb !== 'get' && verb !== 'list')
-    throw new ApiError('MethodNotAllowed', 'metrics can only be read: they are measured when asked for');
+    throw new ApiError(
+      'MethodNotAllowed',
+      'metrics support only get and list, because they are collected on request and not stored',
+    );
   const items =
     kind.plural === names.Node.plural ? await metricsOfNodes(call) : await metricsOfTasks(call, kind.kind);
   if (verb === 'list') {

@@ -1,9 +1,10 @@
 /**
- * Endpoints of core/v1: those that people have written, and beside them services, each with what its EndpointSlices say.
- * These are kept in the watch cache like objects that are stored, from the moment on when somebody first asks for them.
+ * Serves core/v1 Endpoints: the objects that users wrote, plus one computed from the EndpointSlices of each
+ * other Service. After the first request for Endpoints, the computed objects are maintained in the watch
+ * cache like stored objects.
  *
- * Invariant: what is there for a service follows from its Service and its slices alone; it changes in the order in
- * which they do.
+ * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices, and
+ * changes in the same order as they do.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -20,7 +21,10 @@ import { componentNames } from '../user.ts';
 import { KindCache } from '../watch/kind-cache.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-/** The controllers deal with what is written: for them nothing is computed. */
+/**
+ * Starts computing Endpoints on the first request for them. Requests from the controllers do not start it,
+ * because they need only the stored objects.
+ */
 export function serveEndpoints(
   { cache, hubs }: Pick<Backend, 'cache' | 'hubs'>,
   { path, user }: Pick<Call, 'path' | 'user'>,
@@ -28,7 +32,7 @@ export function serveEndpoints(
   if (path.resource !== names.Endpoints.plural || path.group !== names.Endpoints.group) return;
   if (user.name === componentNames.controllers || cache.isComputed(endpointsKind)) return;
   followEndpoints(cache);
-  // Who watches already begins anew, with all there are.
+  // End existing watches, so that their clients list again and receive the computed Endpoints too.
   hubs.end(anyKind(endpointsKind));
 }
 
@@ -68,11 +72,11 @@ function followEndpoints(cache: WatchCache): void {
   cache.addComputed(endpointsKind, endpoints);
 }
 
-/** Key of a Service → its slices, by their own keys. */
+/** Indexes EndpointSlices by the key of their Service, and then by their own key. */
 class SlicesByService {
   readonly #slices = new Map<string, Map<string, CachedObject>>();
 
-  /** In the order of their keys. */
+  /** Returns the EndpointSlices of a Service, sorted by key. */
   of(service: string): CachedObject[] {
     const slices = [...(this.#slices.get(service)?.values() ?? [])];
     return slices.sort((left, right) => (left.key < right.key ? -1 : 1));
@@ -83,7 +87,7 @@ class SlicesByService {
     for (const slice of slices) this.change(undefined, slice);
   }
 
-  /** The services that this change is about. */
+  /** Updates the index for a changed EndpointSlice, and returns the keys of the affected Services. */
   change(before: CachedObject | undefined, after: CachedObject | undefined): Set<string> {
     const [left, joined] = [before?.fact(serviceOf), after?.fact(serviceOf)];
     if (before && left !== undefined) this.#leave(left, before.key);
@@ -101,13 +105,16 @@ class SlicesByService {
   }
 }
 
-/** `namespace/name` of the Service a slice belongs to. */
+/** Returns the `namespace/name` of the Service that an EndpointSlice belongs to. */
 function serviceOf({ metadata }: AnyObject): string | undefined {
   const name = metadata.labels?.[serviceNameLabel];
   return name === undefined ? undefined : `${metadata.namespace}/${name}`;
 }
 
-/** Undefined for a service whose endpoints are left to others, who have not given it any. */
+/**
+ * Computes the Endpoints of a Service from its EndpointSlices. Returns undefined if the Service has neither a
+ * selector nor any slices.
+ */
 function endpointsOf(
   service: CachedObject,
   slices: readonly CachedObject[],
@@ -145,7 +152,7 @@ function subsetOf({ endpoints, ports }: EndpointSlice): EndpointSubset {
                 ip,
                 ...(hostname === undefined ? {} : { hostname }),
                 ...(nodeName === undefined ? {} : { nodeName }),
-                // Who knows this form knows Pods.
+                // Report the target as a Pod rather than a Task, because Endpoints clients expect Pods.
                 ...(targetRef ? { targetRef: { ...targetRef, kind: 'Pod' } } : {}),
               },
             ],

@@ -64,13 +64,19 @@ function reportMember({ name, peerUrl, isLearner, status }: ProbedMember): Membe
   };
 }
 
-/** From the cache, which outlives a quorum. */
+/**
+ * Returns the servers that are recorded as cluster members. Reads the watch cache, which remains available
+ * when etcd has lost quorum.
+ */
 function recordedServers({ cache }: Backend): { name: string; address: string }[] {
   const record = cache.kind(names.ConfigMap).get(recordKey)?.parse();
   return serversInRecord(record?.['data'] as Record<string, string> | undefined);
 }
 
-/** Those that have registered in the store, and those that should have. */
+/**
+ * Reports the health of each API server: those registered in the store, and recorded members that have not
+ * registered.
+ */
 async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
   const recorded = recordedServers(backend);
   const listed = await backend.store.list(apiServerPrefix).catch(() => undefined);
@@ -85,7 +91,8 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
       ...(problem ? { problem } : {}),
     };
   });
-  // The registration of a server that has left or moved outlives it by some seconds.
+  // Omit unreachable servers that are not recorded members: the registration of a server that has left or
+  // changed address lingers for a few seconds.
   const present = (await Promise.all(running)).filter(
     ({ name, problem }) => name !== undefined || problem !== silent || recorded.length === 0,
   );
@@ -110,7 +117,10 @@ async function problemOf({ nodeClient, clock }: Backend, server: string): Promis
   return /^\[!\]store-space warning: (.*)$/m.exec(space)?.[1] ?? (ready ? undefined : 'is not ready');
 }
 
-/** The record goes last, so that an interrupted request can be repeated. An etcd of the user's own has no record. */
+/**
+ * Removes a dead server's etcd member, and then its entry in the membership ConfigMap. The entry is removed
+ * last so that an interrupted request can be retried. A cluster with an external etcd has no such ConfigMap.
+ */
 async function removeServer(backend: Backend, etcd: EtcdEndpoints, name: string): Promise<void> {
   await backend.cache.waitUntilCurrent();
   if (!recordedServers(backend).some((server) => server.name === name))

@@ -1,10 +1,10 @@
 /**
- * Defragments etcd, and recovers it from a NOSPACE alarm. Compaction frees pages inside the database file, but only a
- * defragmentation shrinks the file, which is what the quota limits.
+ * Defragments etcd, and recovers it from a NOSPACE alarm. Compaction frees pages inside the database file,
+ * but only defragmentation shrinks the file, which is what the quota limits.
  *
- * Invariant: a member does not respond while it is defragmented, so only one is at a time, and only while all are
- * healthy. A lock in the store ensures this among API servers. During an alarm etcd accepts no writes, the lock
- * included; there is then no availability left to protect.
+ * Invariant: a member does not respond while it is being defragmented, so members are defragmented one at a
+ * time, and only while all are healthy. API servers coordinate through a lock in the store. The lock is not
+ * used during an alarm: etcd then rejects all writes, so there is no availability left to protect.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -20,11 +20,17 @@ import { registryPrefix } from '../objects/keys.ts';
 export interface MaintenanceOptions {
   store: Store;
   etcd: EtcdEndpoints;
-  /** Of the member on this machine. A defragmentation writes a copy of the database there. */
+  /**
+   * The data directory of the etcd member on this machine. Defragmentation writes a copy of the database
+   * there.
+   */
   dataDirectory: string;
   clock: Clock;
   logger: Logger;
-  /** A member is defragmented when half of its file, and at least this much, is unused. Default 64 MiB. */
+  /**
+   * A member is defragmented when at least half of its database file, and at least this many bytes, are
+   * unused. Defaults to 64 MiB.
+   */
   minUnusedBytes?: number;
 }
 
@@ -32,19 +38,22 @@ export const defragmentLockKey = `${registryPrefix}defragmenting`;
 const intervalMs = 60_000;
 const defragmentSeconds = 300;
 
-/** The next member to defragment. The leader goes last, because its pause stalls every request. */
+/**
+ * Returns the next member to defragment, if any. The leader comes last, because pausing it stalls every
+ * request.
+ */
 export function decideDefragment(
   members: readonly ProbedMember[],
   minUnusedBytes: number,
 ): MemberStatus | undefined {
   if (!members.every(({ status }) => status?.hasLeader)) return undefined;
-  // etcd serves no maintenance calls on a learner.
+  // Consider only voting members, because etcd learners do not serve maintenance calls.
   return votersOf(members).find(
     ({ sizeBytes, usedBytes }) => sizeBytes - usedBytes >= Math.max(usedBytes, minUnusedBytes),
   );
 }
 
-/** Those that respond, the leader last. */
+/** Returns the voting members that respond, with the leader last. */
 function votersOf(members: readonly ProbedMember[]): MemberStatus[] {
   return members
     .flatMap(({ status, isLearner }) => (status && !isLearner ? [status] : []))
@@ -54,7 +63,10 @@ function votersOf(members: readonly ProbedMember[]): MemberStatus[] {
 export class EtcdMaintenance {
   readonly #options: MaintenanceOptions;
   readonly #loop: Loop;
-  /** Until something is deleted, compacting and defragmenting again would gain nothing. */
+  /**
+   * The store revision at the last NOSPACE recovery. While the revision is unchanged, nothing has been
+   * deleted, so another recovery would free no space.
+   */
   #shrunkAtRevision = 0;
 
   constructor(options: MaintenanceOptions) {
@@ -74,7 +86,7 @@ export class EtcdMaintenance {
     return this.#loop.stop();
   }
 
-  /** One turn of the loop. */
+  /** Runs one maintenance pass: recovers from a NOSPACE alarm, or defragments one member if needed. */
   async check(): Promise<void> {
     const { etcd } = this.#options;
     const { alarms } = await etcd.read((client, options) =>
@@ -90,7 +102,10 @@ export class EtcdMaintenance {
     return decideDefragment(await probeMembers(etcd), minUnusedBytes);
   }
 
-  /** After a failure the lock is left to expire: the member may still be busy. */
+  /**
+   * Takes the defragmentation lock and defragments one member. After a failure the lock is left to expire,
+   * because the member may still be busy.
+   */
   async #defragmentNext(): Promise<void> {
     const { store } = this.#options;
     const leaseId = await store.grantLease(defragmentSeconds + 30);
@@ -98,18 +113,23 @@ export class EtcdMaintenance {
       compares: [{ key: defragmentLockKey, modRevision: 0 }],
       operations: [{ type: 'put', key: defragmentLockKey, value: Buffer.from('{}'), leaseId }],
     });
-    // The previous holder of the lock may have defragmented it.
+    // Choose the member again under the lock, because the previous lock holder may already have defragmented
+    // it.
     const member = succeeded ? await this.#next() : undefined;
     if (member) await this.#defragment(member);
     await store.revokeLease(leaseId);
   }
 
-  /** etcd does not tell its quota. If the data still exceeds it, etcd refuses the next write and raises the alarm again. */
+  /**
+   * Compacts and defragments etcd, then clears the NOSPACE alarm. The alarm is cleared unconditionally
+   * because etcd does not report its quota; if the data still exceeds it, etcd raises the alarm again on the
+   * next write.
+   */
   async #recover(memberIds: readonly string[]): Promise<void> {
     const { etcd, store, logger } = this.#options;
     const { revision } = await store.status();
     if (revision === this.#shrunkAtRevision) return;
-    // A defragmentation keeps what a compaction has not yet removed.
+    // Compact first, because defragmentation reclaims only the space that compaction has already freed.
     await this.#compactFully();
     for (const member of votersOf(await probeMembers(etcd))) await this.#defragment(member);
     for (const memberID of memberIds)
@@ -136,7 +156,8 @@ export class EtcdMaintenance {
 
   async #defragment({ endpoint, sizeBytes, usedBytes }: MemberStatus): Promise<void> {
     const { etcd, dataDirectory, logger } = this.#options;
-    // Every member holds the same data; only this machine's disk can be examined.
+    // Only the local disk can be checked. It stands in for the member's disk, since all members hold the same
+    // data.
     if (freeBytesIn(dataDirectory) < usedBytes)
       throw new ApiError(
         'InsufficientStorage',

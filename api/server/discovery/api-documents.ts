@@ -1,6 +1,6 @@
 /**
- * The documents the server gives about itself, as bytes: discovery and OpenAPI. Each is made when it is
- * first asked for and kept until the kind table changes.
+ * Serves the API server's discovery and OpenAPI documents as serialized bytes. Each document is generated on
+ * first request and cached until the set of served kinds changes.
  */
 import { createHash } from 'node:crypto';
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
@@ -27,7 +27,7 @@ import { type ForeignOpenApi, openApiV2Json } from './openapi-v2-json.ts';
 export interface ApiDocument {
   body: Buffer;
   contentType: string;
-  /** Quoted, as the header wants it. */
+  /** The document's ETag, including the quotes that the HTTP header requires. */
   etag: string;
 }
 
@@ -47,7 +47,10 @@ export class ApiDocuments {
     });
   }
 
-  /** What servers behind this one serve, and what they say of it. */
+  /**
+   * Sets the resources and OpenAPI documents of aggregated API servers, which are merged into this server's
+   * documents.
+   */
   setForeign(resources: readonly ForeignResource[], openApi: readonly ForeignOpenApi[] = []): void {
     const isSame =
       openApi.length === this.#openApi.length && openApi.every((one, at) => one === this.#openApi[at]);
@@ -57,7 +60,7 @@ export class ApiDocuments {
     this.#documents.clear();
   }
 
-  /** Versions of groups that this server serves itself. */
+  /** Returns the API group versions that this server serves itself, excluding aggregated APIs. */
   ownVersions(): ReturnType<typeof versionsIn> {
     this.#ownVersions ??= versionsIn(this.#kinds());
     return this.#ownVersions;
@@ -68,11 +71,14 @@ export class ApiDocuments {
   }
 
   #kinds(): AnyKind[] {
-    // Computed kinds come last: where a name is served twice, clients mean the stored one.
+    // List computed kinds last, so that clients resolve an ambiguous resource name to the stored kind.
     return [...this.#table.all().map(({ kind }) => kind), componentStatusKind, ...metricsKinds];
   }
 
-  /** The document at a path (`/api`, `/apis/gantry.dev/v1`, `/openapi/v3`, …); undefined when there is none. */
+  /**
+   * Returns the document at a path such as `/api`, `/apis/gantry.dev/v1` or `/openapi/v3`, or undefined if
+   * there is none.
+   */
   at(path: string, accept: string | undefined): ApiDocument | undefined {
     const representation = negotiate(accept);
     const isProtobuf = path === '/openapi/v2' && accept?.includes('proto-openapi') === true;
@@ -98,7 +104,10 @@ export class ApiDocuments {
 
 type Representation = ReturnType<typeof negotiate>;
 
-/** Only the two roots have an aggregated form. */
+/**
+ * Returns the representation to serve. Only `/api` and `/apis` support aggregated discovery; other paths use
+ * plain JSON.
+ */
 function discoveryOnly(path: string, representation: Representation): Representation {
   return path === '/api' || path === '/apis' ? representation : { type: 'json' };
 }

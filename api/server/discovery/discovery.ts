@@ -1,7 +1,7 @@
 /**
- * Discovery: what is served, told in Kubernetes' two forms. The legacy form is a document per level
- * (/api, /apis, /apis/<group>, /apis/<group>/<version>), the aggregated one a document per root.
- * Pure functions of the kinds; api-documents.ts keeps their bytes.
+ * Builds API discovery documents in both Kubernetes formats. Legacy discovery has one document per level
+ * (/api, /apis, /apis/<group>, /apis/<group>/<version>); aggregated discovery has one each for /api and
+ * /apis. Pure functions; api-documents.ts caches the serialized results.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
@@ -26,7 +26,10 @@ interface DiscoveredSubresource {
   kind: GroupVersionKind;
 }
 
-/** Anything a path leads to: a stored kind, or a verb in the shape of one (reviews, plans, transactions). */
+/**
+ * A resource as listed in discovery: a stored kind, a resource of an aggregated API, or a create-only
+ * resource that is not stored (reviews, plans, transactions).
+ */
 export interface ForeignResource {
   group: string;
   version: string;
@@ -40,7 +43,7 @@ export interface ForeignResource {
   subresources: readonly DiscoveredSubresource[];
 }
 
-/** Kinds of this server, and what others behind it serve. */
+/** A kind that this server serves, or a resource of an aggregated API server. */
 export type Discovered = AnyKind | ForeignResource;
 
 function resourcesOf(kinds: readonly Discovered[]): ForeignResource[] {
@@ -131,7 +134,7 @@ const otherPaths = [
   '/version',
 ];
 
-/** GET /: where there is something to read. */
+/** Returns the response to `GET /`: the list of API paths. */
 export function rootPaths(kinds: readonly Discovered[]): object {
   const groups = groupNamesOf(kinds).filter((name) => name !== '');
   const ofGroups = groups.flatMap((name) => [
@@ -141,7 +144,7 @@ export function rootPaths(kinds: readonly Discovered[]): object {
   return { paths: ['/api', '/api/v1', '/apis', ...ofGroups, ...otherPaths].sort() };
 }
 
-/** GET /api */
+/** Returns the response to `GET /api`: the versions of the core group. */
 export function apiVersions(): object {
   return {
     kind: 'APIVersions',
@@ -150,13 +153,13 @@ export function apiVersions(): object {
   };
 }
 
-/** GET /apis */
+/** Returns the response to `GET /apis`: the list of named API groups. */
 export function apiGroupList(kinds: readonly Discovered[]): object {
   const groups = groupNamesOf(kinds).filter((name) => name !== '');
   return { kind: 'APIGroupList', apiVersion: 'v1', groups: groups.map((name) => groupEntry(kinds, name)) };
 }
 
-/** GET /apis/<group>; undefined when there is no such group. */
+/** Returns the response to `GET /apis/<group>`, or undefined if the group does not exist. */
 export function apiGroup(kinds: readonly Discovered[], name: string): object | undefined {
   if (name === '' || !groupNamesOf(kinds).includes(name)) return undefined;
   return { kind: 'APIGroup', apiVersion: 'v1', ...groupEntry(kinds, name) };
@@ -170,7 +173,10 @@ function groupEntry(kinds: readonly Discovered[], name: string): object {
   return { name, versions, preferredVersion: versions[0] };
 }
 
-/** GET /api/v1 and /apis/<group>/<version>; undefined when there is none. */
+/**
+ * Returns the response to `GET /api/v1` or `GET /apis/<group>/<version>`, or undefined if that version is not
+ * served.
+ */
 export function apiResourceList(
   kinds: readonly Discovered[],
   groupName: string,
@@ -184,7 +190,7 @@ export function apiResourceList(
     kind: 'APIResourceList',
     apiVersion: 'v1',
     groupVersion: apiVersionOf({ group: groupName, version: versionName }),
-    // A resource stands before its subresources: clients take the first entry of a kind.
+    // List each resource before its subresources, because clients use the first entry with a matching kind.
     resources: resources.flatMap((resource) => [
       resourceEntry(resource),
       ...resource.subresources.map((part) => subresourceEntry(resource, part)),
@@ -215,7 +221,7 @@ function subresourceEntry(resource: ForeignResource, { name, verbs, kind }: Disc
   };
 }
 
-/** GET /api or /apis with the aggregated Accept. `root` says which of them. */
+/** Returns the aggregated discovery document for `/api` or `/apis`, as selected by `root`. */
 export function aggregatedDiscovery(
   kinds: readonly Discovered[],
   root: 'api' | 'apis',
@@ -268,7 +274,10 @@ function groupNamesOf(kinds: readonly Discovered[]): string[] {
   return [...new Set(resourcesOf(kinds).map((resource) => resource.group))];
 }
 
-/** Newest first, as they were listed; the first one is preferred. */
+/**
+ * Returns the versions of an API group in registration order, which is newest first. The first is the
+ * preferred version.
+ */
 function versionsOf(kinds: readonly Discovered[], name: string): string[] {
   return [
     ...new Set(
@@ -279,7 +288,7 @@ function versionsOf(kinds: readonly Discovered[], name: string): string[] {
   ];
 }
 
-/** Each version of each group. */
+/** Returns every served group and version, and whether the group contains custom resources. */
 export function versionsIn(
   kinds: readonly AnyKind[],
 ): { group: string; version: string; isCustom: boolean }[] {

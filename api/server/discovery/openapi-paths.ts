@@ -1,6 +1,6 @@
 /**
- * The path items of a kind: which operations exist and which query parameters they take. kubectl reads
- * from them whether the server validates fields (`fieldValidation`) and supports dry runs.
+ * Builds the OpenAPI path items of a kind: its operations and their query parameters. kubectl reads them to
+ * detect support for server-side field validation (`fieldValidation`) and dry runs.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { patchTypes } from '../patch/patch.ts';
@@ -85,7 +85,14 @@ function queryParameters(action: Action): object[] {
     case 'put':
       return writeParameters;
     case 'patch':
-      return [...writeParameters, query('force', 'Take conflicting fields over.', 'boolean')];
+      return [
+        ...writeParameters,
+        query(
+          'force',
+          'For server-side apply: take ownership of conflicting fields from other field managers.',
+          'boolean',
+        ),
+      ];
     case 'list':
     case 'deletecollection':
       return listParameters;
@@ -95,18 +102,25 @@ function queryParameters(action: Action): object[] {
 }
 
 const writeParameters = [
-  query('dryRun', 'All: check and answer, but store nothing.'),
-  query('fieldManager', 'Who makes this change.'),
-  query('fieldValidation', 'What to do about unknown fields: Ignore, Warn or Strict.'),
+  query('dryRun', 'If set to All, the request is processed and validated, but nothing is persisted.'),
+  query(
+    'fieldManager',
+    'The name of the actor that makes this change, as recorded in metadata.managedFields.',
+  ),
+  query('fieldValidation', 'How to handle unknown fields: Ignore, Warn or Strict.'),
 ];
 
 const listParameters = [
-  query('labelSelector', 'Only objects whose labels match.'),
-  query('fieldSelector', 'Only objects whose fields match.'),
-  query('limit', 'At most so many objects; the rest is fetched with continue.', 'integer'),
-  query('continue', 'Where the page before ended.'),
-  query('resourceVersion', 'How new the answer must be.'),
-  query('watch', 'Stream changes instead of answering once.', 'boolean'),
+  query('labelSelector', 'Restricts the request to objects whose labels match this selector.'),
+  query('fieldSelector', 'Restricts the request to objects whose fields match this selector.'),
+  query(
+    'limit',
+    'The maximum number of objects to return. Use the continue parameter to fetch the rest.',
+    'integer',
+  ),
+  query('continue', 'The continue token from the previous page of the list.'),
+  query('resourceVersion', 'The resource version that the response must be at least as recent as.'),
+  query('watch', 'Whether to stream changes to the objects instead of returning a list.', 'boolean'),
 ];
 
 function query(name: string, description: string, type = 'string'): object {
@@ -118,7 +132,7 @@ function pathParameter(name: string): object {
     name,
     in: 'path',
     required: true,
-    description: `The ${name}.`,
+    description: `The ${name} of the object.`,
     schema: { type: 'string', uniqueItems: true },
   };
 }

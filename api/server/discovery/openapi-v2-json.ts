@@ -1,6 +1,7 @@
 /**
- * OpenAPI version 2 as JSON, for everybody but kubectl: kustomize, generators of clients, and programs that look whether
- * a custom kind is published. Made from the same parts as version 3.
+ * Builds the OpenAPI v2 document as JSON, for clients other than kubectl: kustomize, client generators, and
+ * programs that check whether a custom resource is published. It is derived from the same paths and schemas
+ * as OpenAPI v3.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { gantryVersion } from '../../kinds/version.ts';
@@ -23,13 +24,16 @@ type PathItem = Record<string, Operation> & { parameters: Operation['parameters'
 
 const produces = ['application/json', 'application/yaml'];
 
-/** What a server behind this one says of its own groups. */
+/** The OpenAPI v2 paths and definitions of an aggregated API server. */
 export interface ForeignOpenApi {
   paths: Record<string, unknown>;
   definitions: Record<string, unknown>;
 }
 
-/** GET /openapi/v2. Where others define what this server does, its own word counts. */
+/**
+ * Returns the JSON response to `GET /openapi/v2`. If an aggregated server defines the same path or type, this
+ * server's definition takes precedence.
+ */
 export function openApiV2Json(kinds: readonly AnyKind[], foreign: readonly ForeignOpenApi[] = []): object {
   return {
     swagger: '2.0',
@@ -73,7 +77,10 @@ function operation({ parameters, requestBody, responses, ...rest }: Operation): 
   };
 }
 
-/** Its type stands beside its name. */
+/**
+ * Converts a parameter to OpenAPI v2, where the type is a field of the parameter itself rather than a nested
+ * `schema`.
+ */
 function parameter({ schema, ...rest }: { schema: Schema }): object {
   return { ...rest, ...schema };
 }
@@ -84,7 +91,10 @@ function schemaOf(content: Content): Schema {
   return name === undefined ? schema : { $ref: `${openApiV2Dialect.refPrefix}${name}` };
 }
 
-/** Readers of version 2 know references that stand alone, and none within `allOf`. */
+/**
+ * Replaces each single-element `allOf` with a plain `$ref`, because OpenAPI v2 clients do not resolve
+ * references inside `allOf`.
+ */
 function withPlainReferences(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withPlainReferences);
   if (typeof value !== 'object' || value === null) return value;

@@ -1,6 +1,7 @@
 /**
- * OpenAPI version 2 as gnostic's `openapi.v2.Document` message: kubectl 1.27 and 1.28 read nothing else,
- * and `explain --output=plaintext-openapiv2` of every version. Field numbers are gnostic's OpenAPIv2.proto.
+ * Builds the OpenAPI v2 document as a gnostic `openapi.v2.Document` protobuf message. kubectl 1.27 and 1.28
+ * require this format, as does `kubectl explain --output=plaintext-openapiv2` in every version. The field
+ * numbers come from gnostic's OpenAPIv2.proto.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { gantryVersion } from '../../kinds/version.ts';
@@ -10,10 +11,13 @@ import type { JsonSchema } from '../schema/json-schema.ts';
 import { takesStrategicPatch } from '../schema/merge-keys.ts';
 import { definitions, openApiV2Dialect } from './openapi.ts';
 
-/** The answer's type. The one clients ask for has an `@` in it, which Go cannot parse in an answer. */
+/**
+ * The Content-Type of the protobuf response. It differs from the type in the client's Accept header, which
+ * contains an `@` that Go cannot parse in a response.
+ */
 export const openApiV2ContentType = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf';
 
-/** GET /openapi/v2 in the form that kubectl asks for. */
+/** Returns the protobuf response to `GET /openapi/v2`, which is the format that kubectl requests. */
 export function openApiV2(kinds: readonly AnyKind[]): Buffer {
   const named = Object.entries(definitions(kinds, openApiV2Dialect)).map(
     ([name, schema]): ProtobufField => [1, namedValue(name, schemaMessage(schema))],
@@ -32,7 +36,10 @@ export function openApiV2(kinds: readonly AnyKind[]): Buffer {
   ]);
 }
 
-/** All that clients look for among the paths: which patches a kind takes. */
+/**
+ * Returns a minimal path entry that lists the patch types a kind supports, which is all that clients read
+ * from the paths.
+ */
 function patchPath({ group, version, kind, plural }: AnyKind): Buffer {
   const names: ProtobufField[] = extensions(
     { 'x-kubernetes-group-version-kind': { group, version, kind } },
@@ -52,7 +59,10 @@ function namedValue(name: string, value: Buffer): Buffer {
   ]);
 }
 
-/** gnostic's Schema; what it has no field for goes into vendor extensions as YAML text. */
+/**
+ * Encodes a schema as a gnostic Schema message. `x-` keywords are encoded as vendor extensions with YAML
+ * values.
+ */
 function schemaMessage(schema: JsonSchema): Buffer {
   const { $ref, format, description, required = [], type, items, properties, additionalProperties } = schema;
   const fields: ProtobufField[] = [];
@@ -77,7 +87,10 @@ function propertiesMessage(properties: Record<string, JsonSchema>): Buffer {
   );
 }
 
-/** `x-…` keywords, as `field`: NamedAny { name, Any { 2: yaml } }. JSON is YAML. */
+/**
+ * Encodes the `x-…` keywords as protobuf field number `field`, each a `NamedAny { name, Any { 2: yaml } }`.
+ * Values are written as JSON, which is valid YAML.
+ */
 function extensions(schema: JsonSchema, field: number): ProtobufField[] {
   return Object.entries(schema)
     .filter(([keyword]) => keyword.startsWith('x-'))

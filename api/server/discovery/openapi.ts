@@ -1,6 +1,6 @@
 /**
- * OpenAPI: the kinds' schemas as kubectl reads them (create, apply, explain), version 3 per group and
- * version, version 2 in one document for kubectl 1.27 and 1.28. Derived from the kinds' own schemas.
+ * Derives OpenAPI documents from the kinds' schemas, for `kubectl create`, `apply` and `explain`. OpenAPI v3
+ * has one document per group and version; v2 is a single document, used by kubectl 1.27 and 1.28.
  */
 import { createHash } from 'node:crypto';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -16,14 +16,17 @@ const intOrStringName = 'io.k8s.apimachinery.pkg.util.intstr.IntOrString';
 
 const info = { title: 'Gantry', version: `v${gantryVersion}` };
 
-/** `apis/gantry.dev/v1`, `api/v1`: where the kind's group and version are served, without a leading slash. */
+/**
+ * Returns the URL path of a group and version without the leading slash, such as `apis/gantry.dev/v1` or
+ * `api/v1`.
+ */
 function groupVersionPath({ group, version }: Pick<AnyKind, 'group' | 'version'>): string {
   return group === '' ? `api/${version}` : `apis/${group}/${version}`;
 }
 
 /**
- * GET /openapi/v3: each document's URL carries a hash of its content, so clients may cache it for good; those of other
- * servers (`foreign`) have none.
+ * Returns the response to `GET /openapi/v3`. Each document's URL includes a hash of its content, so clients
+ * can cache it indefinitely. The URLs of aggregated APIs (`foreign`) have no hash.
  */
 export function openApiV3Index(
   kinds: readonly AnyKind[],
@@ -41,7 +44,7 @@ export function openApiV3Index(
   return { paths: Object.fromEntries([...paths, ...others]) };
 }
 
-/** GET /openapi/v3/<path>; undefined when nothing is served there. */
+/** Returns the response to `GET /openapi/v3/<path>`, or undefined if no kind is served under that path. */
 export function openApiV3Document(kinds: readonly AnyKind[], path: string): object | undefined {
   const served = kinds.filter((kind) => groupVersionPath(kind) === path);
   if (served.length === 0) return undefined;
@@ -57,11 +60,17 @@ export function pathsOf(kinds: readonly AnyKind[]): Record<string, object> {
   return Object.assign({}, ...kinds.map((kind) => openApiPaths(kind, definitionName(kind))));
 }
 
-/** Where references point, and how a value of two types is written: version 2 has no word for it. */
+/**
+ * The differences between OpenAPI v2 and v3: the prefix of references, and how to express a value with
+ * several possible types, which v2 does not support.
+ */
 export interface Dialect {
   refPrefix: string;
   oneOf: (...types: string[]) => JsonSchema;
-  /** Its readers take named fields for all there are: a kind that keeps unknown ones names none. */
+  /**
+   * Whether clients treat the listed properties as exhaustive. If so, a kind that preserves unknown fields is
+   * published without properties.
+   */
   isClosed?: boolean;
 }
 
@@ -76,7 +85,7 @@ export const openApiV2Dialect: Dialect = {
   isClosed: true,
 };
 
-/** All kinds' definitions, and those they refer to. */
+/** Returns the schema definitions of the kinds, and of the shared types that they reference. */
 export function definitions(
   kinds: readonly AnyKind[],
   { refPrefix, oneOf, isClosed = false }: Dialect,
@@ -90,12 +99,13 @@ export function definitions(
     [intOrStringName]: {
       ...oneOf('integer', 'string'),
       format: 'int-or-string',
-      description: 'A whole number, or text such as 25%.',
+      description: 'An integer, or a string such as 25%.',
     },
   };
   for (const kind of kinds) {
     const { properties = {}, required = [], ...schema } = documented(kind.schema as JsonSchema, refTo);
-    // As in Kubernetes: whoever compares a custom kind's definition with what is published finds its own words.
+    // As in Kubernetes, do not mark `metadata` as required, so that the published schema of a custom resource
+    // matches its CustomResourceDefinition.
     const ownRequired = required.filter((name) => name !== 'metadata');
     all[objectMetaName] = properties['metadata'] ?? {};
     const named = {
@@ -116,7 +126,10 @@ export function definitions(
   return all;
 }
 
-/** `dev.gantry.v1.Job`, `io.k8s.api.core.v1.Node`: Kubernetes' names for its own kinds, the group reversed for others. */
+/**
+ * Returns the OpenAPI definition name of a kind: the upstream name for Kubernetes kinds
+ * (`io.k8s.api.core.v1.Node`), or the reversed group for others (`dev.gantry.v1.Job`).
+ */
 function definitionName({ group, version, kind }: Pick<AnyKind, 'group' | 'version' | 'kind'>): string {
   if (group === '') return `io.k8s.api.core.${version}.${kind}`;
   if (group.endsWith('.k8s.io')) return `io.k8s.api.${group.split('.')[0]}.${version}.${kind}`;
@@ -131,14 +144,20 @@ function listDefinition(kind: AnyKind, item: JsonSchema): JsonSchema {
     properties: {
       apiVersion: { type: 'string', description: apiVersionOf(kind) },
       kind: { type: 'string', description: listKindOf(kind) },
-      metadata: { type: 'object', description: 'Version and continuation of the list.' },
-      items: { type: 'array', description: 'The objects.', items: item },
+      metadata: {
+        type: 'object',
+        description: 'Standard list metadata: the resource version and the continue token.',
+      },
+      items: { type: 'array', description: 'The objects in the list.', items: item },
     },
     'x-kubernetes-group-version-kind': [{ group: kind.group, version: kind.version, kind: listKindOf(kind) }],
   };
 }
 
-/** The schema in OpenAPI's dialect: named types for quantities, `nullable` for null, no closed objects. */
+/**
+ * Converts a JSON schema to OpenAPI form: quantities become references to a named type, null alternatives
+ * become `nullable`, and `additionalProperties: false` is removed.
+ */
 function documented(schema: JsonSchema, refTo: (name: string) => JsonSchema): JsonSchema {
   return mapSchema(schema, (node) => {
     const { additionalProperties, anyOf, ...rest } = node;
@@ -146,14 +165,17 @@ function documented(schema: JsonSchema, refTo: (name: string) => JsonSchema): Js
     if (node['x-kubernetes-int-or-string']) return described(refTo(intOrStringName), node.description);
     const isNullable = anyOf?.some(({ type }) => type === 'null');
     const value = isNullable ? anyOf?.find(({ type }) => type !== 'null') : undefined;
-    // kubectl explain (to 1.30) takes no boolean here.
+    // kubectl explain (up to 1.30) does not accept a boolean `additionalProperties`.
     const open = isJsonObject(additionalProperties) ? { additionalProperties } : {};
     if (value) return { ...value, ...rest, nullable: true };
     return { ...rest, ...open, ...(anyOf ? { anyOf } : {}) };
   });
 }
 
-/** A reference cannot carry a description beside it, but an `allOf` of one can. */
+/**
+ * Attaches a description to a `$ref` by wrapping it in `allOf`, because OpenAPI ignores the siblings of a
+ * `$ref`.
+ */
 function described(reference: JsonSchema, description: string | undefined): JsonSchema {
   return description === undefined ? reference : { description, default: {}, allOf: [reference] };
 }

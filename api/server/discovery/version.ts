@@ -1,4 +1,4 @@
-/** What GET /version says. */
+/** Returns the response to `GET /version`. */
 import { build, gantryVersion, kubernetesMinor, ofThisBuild } from '../../kinds/version.ts';
 
 export function versionInfo(): Record<string, string> {

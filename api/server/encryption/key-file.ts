@@ -1,6 +1,7 @@
 /**
- * The keys as text, a line each: `<id> <when it was made> <base64>`. They lie so beside the API server's other keys, and travel so from
- * server to server and with backups.
+ * The text format of the Secret encryption keys, one per line: `<id> <creation time> <base64>`. It is used
+ * for the key file next to the API server's other keys, for transfers between servers, and for exports that
+ * accompany backups.
  */
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';
@@ -15,18 +16,23 @@ export function printKeys(keys: readonly SecretKey[]): string {
   return head + keys.map(({ id, made, bytes }) => `${id} ${made} ${bytes.toString('base64')}\n`).join('');
 }
 
-/** Throws ApiError BadRequest that names the line which is no key. */
+/**
+ * Parses a key file. Throws ApiError BadRequest with the number of the first line that is not a valid key.
+ */
 export function parseKeys(text: string, file: string): SecretKey[] {
   return text.split('\n').flatMap((line, at) => {
     if (line.trim() === '' || line.startsWith('#')) return [];
     const [id, made = '', encoded = ''] = line.trim().split(/\s+/);
     const key = secretKey(Buffer.from(encoded, 'base64'), made);
     if (key.id === id && key.bytes.length === keyBytes && !Number.isNaN(Date.parse(made))) return key;
-    throw new ApiError('BadRequest', `line ${at + 1} of ${file} is no key, or was changed`);
+    throw new ApiError(
+      'BadRequest',
+      `line ${at + 1} of ${file} is not a valid encryption key, or has been modified`,
+    );
   });
 }
 
-/** None when there is no file. */
+/** Reads the keys from a key file. Returns an empty list if the file does not exist. */
 export async function readKeyFile(file: string): Promise<SecretKey[]> {
   const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';
@@ -35,7 +41,10 @@ export async function readKeyFile(file: string): Promise<SecretKey[]> {
   return parseKeys(text, file);
 }
 
-/** It is on the disk, name and all, before anything is encrypted with what it has. */
+/**
+ * Writes the key file atomically. Both the file and its directory are synced, so that a key is durable before
+ * it encrypts anything.
+ */
 export async function writeKeyFile(file: string, keys: readonly SecretKey[]): Promise<void> {
   const draft = `${file}.${randomUUID()}.tmp`;
   try {
@@ -48,7 +57,8 @@ export async function writeKeyFile(file: string, keys: readonly SecretKey[]): Pr
     }
     await rename(draft, file);
   } catch (error) {
-    // It is tried again and again, and a full disk has no room for what is left each time.
+    // Remove the temporary file. The write is retried repeatedly, and leftover files would accumulate on an
+    // already full disk.
     await rm(draft, { force: true });
     throw error;
   }

@@ -1,20 +1,26 @@
 /**
- * The keys that a server has for Secrets: the newest encrypts, all open. A key that is missing is asked for from the other servers.
+ * An API server's encryption keys for Secrets. The newest key encrypts, and all keys can decrypt. A missing
+ * key is requested from the other API servers.
  *
- * Invariant: a key is in the file before it encrypts anything.
+ * Invariant: a key is written to the key file before it encrypts anything.
  */
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { readKeyFile, writeKeyFile } from './key-file.ts';
 import { newSecretKey, type SecretKey } from './sealed-value.ts';
 
-/** All that are reached; those that are not have none to give. */
+/** Fetches the encryption keys of all reachable API servers. Unreachable servers are skipped. */
 export type AskOthers = () => Promise<readonly SecretKey[]>;
 
-/** Who does not have a key now will not have it in the next moment. */
+/**
+ * The minimum interval between requests to other servers for the same missing key. An immediate retry is
+ * unlikely to succeed.
+ */
 const askAgainMs = 10_000;
 
 export interface KeyRingOptions {
-  /** Absent: they are gone with this process. */
+  /**
+   * The path of the key file. If unset, the keys exist only in memory and are lost when the process exits.
+   */
   file?: string;
   clock?: Clock;
 }
@@ -22,7 +28,7 @@ export interface KeyRingOptions {
 export class KeyRing {
   readonly #file: string | undefined;
   readonly #clock: Clock;
-  /** The newest first. */
+  /** The keys, sorted newest first. */
   #keys: readonly SecretKey[] = [];
   #changing: Promise<unknown> = Promise.resolve();
   readonly #asked = new Map<string, { atMs: number; answer: Promise<void> }>();
@@ -37,12 +43,12 @@ export class KeyRing {
     return this.#keys;
   }
 
-  /** Encrypts. Undefined until there is any. */
+  /** The key that encrypts new writes. Undefined while the ring has no keys. */
   get newest(): SecretKey | undefined {
     return this.#keys[0];
   }
 
-  /** Where people put a key back. */
+  /** The location of the keys, for error messages that tell the operator where to restore a lost key. */
   get place(): string {
     return this.#file ?? 'memory';
   }
@@ -51,7 +57,9 @@ export class KeyRing {
     return this.#keys.find((key) => key.id === id);
   }
 
-  /** Reads what the file has now: somebody may have put a key back. Throws when it cannot be read. */
+  /**
+   * Reloads the key file, to which an operator may have restored a key. Throws if the file cannot be read.
+   */
   read(): Promise<void> {
     return this.#change((keys) => keys);
   }
@@ -60,7 +68,10 @@ export class KeyRing {
     return this.#change((keys) => [...keys, ...more]);
   }
 
-  /** It is the newest, whatever clock the others were made by. */
+  /**
+   * Generates and stores a new key. Its timestamp is later than that of every existing key, even if those
+   * came from a server whose clock is ahead.
+   */
   async make(): Promise<SecretKey> {
     await this.read();
     const afterMs = this.newest ? Date.parse(this.newest.made) + 1 : 0;
@@ -73,7 +84,10 @@ export class KeyRing {
     return this.#change((keys) => keys.filter(({ id }) => !ids.includes(id)));
   }
 
-  /** Looks into the file, then asks the other servers. Resolves when all that can be had of them are there. */
+  /**
+   * Looks for missing keys in the key file, and then on the other API servers. Resolves once all obtainable
+   * keys have been added.
+   */
   async find(ids: readonly string[]): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const missing = ids.filter((id) => !this.get(id));
@@ -85,7 +99,7 @@ export class KeyRing {
       const answer = this.#fetch(unasked);
       for (const id of unasked) this.#asked.set(id, { atMs: nowMs, answer });
     }
-    // Whoever comes second waits for the same answer.
+    // Concurrent callers share the same in-flight lookup.
     await Promise.all(missing.map((id) => this.#asked.get(id)?.answer));
   }
 
@@ -94,12 +108,13 @@ export class KeyRing {
     if (missing.every((id) => this.get(id))) return;
     const found = await this.askOthers();
     if (!found.some(({ id }) => missing.includes(id))) return;
-    // The others have them in their files: they are good also where this one cannot be written.
+    // Add the keys in memory first. They are already durable on the other servers, so they are safe to use
+    // even if the local file cannot be written.
     this.#keys = inOrder([...this.#keys, ...found]);
     await this.add(found);
   }
 
-  /** One after another: each begins with what the file has. */
+  /** Applies a change to the keys. Changes are serialized, and each starts by reading the key file again. */
   #change(decide: (keys: readonly SecretKey[]) => readonly SecretKey[]): Promise<void> {
     const changed = this.#changing.then(async () => {
       const stored = this.#file === undefined ? [] : await readKeyFile(this.#file);
@@ -112,7 +127,10 @@ export class KeyRing {
   }
 }
 
-/** Each once. Of two that were made at once, all servers take the same. */
+/**
+ * Deduplicates the keys and sorts them newest first. Ties are broken by ID, so that all servers choose the
+ * same newest key.
+ */
 function inOrder(keys: readonly SecretKey[]): SecretKey[] {
   const byId = new Map(keys.map((key) => [key.id, key]));
   return [...byId.values()].sort(

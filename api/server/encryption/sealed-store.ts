@@ -1,8 +1,9 @@
 /**
- * The store as the API server sees it: Secrets and what they were before are encrypted on the way in and decrypted on the way
- * out. Everything else passes as it is.
+ * A Store wrapper for encryption at rest. Secrets and their history are encrypted on write and decrypted on
+ * read; all other values pass through unchanged.
  *
- * Invariant: a value whose key is lost stays as it is, and stands in nobody's way (unreadable.ts).
+ * Invariant: a value whose key is lost is left intact in the store, and does not block access to other
+ * objects (unreadable.ts).
  */
 
 import type { Logger } from '../../../lib/logger.ts';
@@ -28,7 +29,7 @@ import type { KeyRing } from './key-ring.ts';
 import { sealValue, tryOpen } from './sealed-value.ts';
 import { unreadableSecret, unreadableVersion } from './unreadable.ts';
 
-/** Where encrypted values lie. */
+/** The store key prefixes whose values are encrypted: Secrets and their history. */
 export const secretPlaces = { objects: kindPrefix(names.Secret), versions: versionsPrefix(names.Secret) };
 
 const isSecretPlace = (key: string): boolean =>
@@ -43,13 +44,19 @@ interface Sealing {
 }
 
 export class SealedStore implements Store {
-  /** As it lies on the disk. */
+  /** The underlying store, which returns values still encrypted. */
   readonly stored: Store;
   readonly #keys: KeyRing;
   readonly #logger: Logger;
-  /** Until then, Secrets are written in plain: servers of earlier versions may still read them. */
+  /**
+   * Whether encryption is enabled. Until it is, Secrets are written as plaintext, because API servers of
+   * earlier releases may still need to read them.
+   */
   isSealing = false;
-  /** Secrets that were given as unreadable, by their keys in the store: caches have them so until they are written anew. */
+  /**
+   * The store keys of Secrets that could not be decrypted and were returned as placeholders. Watch caches
+   * hold the placeholder until the Secret is rewritten.
+   */
   readonly closed = new Set<string>();
   onClosed: () => void = () => {};
 
@@ -93,7 +100,7 @@ export class SealedStore implements Store {
 
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch {
     if (!mayHaveSecrets(prefix)) return this.stored.watch(prefix, fromRevision, handler);
-    // What waits for a key holds up what comes after it.
+    // Events are delivered in order, so an event that waits for a missing key delays all later ones.
     let waiting: Promise<void> | undefined;
     let isOver = false;
     const inTurn = (ready: Promise<void> | undefined, tell: () => void): void => {
@@ -107,7 +114,8 @@ export class SealedStore implements Store {
         try {
           tell();
         } catch (error) {
-          // As the store does with a handler that fails; nobody else would hear of it here.
+          // If the handler throws, cancel the watch and report the error, as the underlying store does. The
+          // error would otherwise be lost in this promise.
           end();
           handler.onError(asApiError(error));
         }
@@ -157,20 +165,30 @@ export class SealedStore implements Store {
     return this.stored.close();
   }
 
-  /** Throws ApiError ServiceUnavailable when there is no key: nothing is written in plain then. */
+  /**
+   * Encrypts the value of a Secret write. Throws ApiError ServiceUnavailable if encryption is enabled but no
+   * key is available, rather than writing plaintext.
+   */
   #seal(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretPlace(operation.key)) return operation;
     if (!this.isSealing) {
-      // It is there for 30 days, and is never written again: not in plain then.
+      // A history entry is retained for 30 days and never rewritten, so store a placeholder instead of the
+      // plaintext Secret.
       const isPast = isVersionKey(operation.key);
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }
     const { newest, place } = this.#keys;
     if (newest) return { ...operation, value: sealValue(newest, operation.key, operation.value) };
-    throw new ApiError('ServiceUnavailable', `there is no key to encrypt Secrets with: see ${place}`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `no key is available to encrypt Secrets; check the key file (${place})`,
+    );
   }
 
-  /** Resolves when there are the keys that can be had. */
+  /**
+   * Starts fetching any missing keys that are needed to decrypt the values. Returns a promise that resolves
+   * when the lookup finishes, or undefined if no key is missing.
+   */
   #missing(values: readonly (KeyValue | undefined)[]): Promise<void> | undefined {
     const ids = new Set<string>();
     for (const kv of values) {
@@ -179,7 +197,7 @@ export class SealedStore implements Store {
     }
     if (ids.size === 0) return undefined;
     return this.#keys.find([...ids]).catch((error: unknown) => {
-      this.#logger.error({ err: error }, 'keys of Secrets could not be taken over from other servers');
+      this.#logger.error({ err: error }, 'failed to fetch Secret encryption keys from the other API servers');
     });
   }
 
@@ -198,8 +216,8 @@ export class SealedStore implements Store {
     const opened = this.tryOpen(kv);
     if (opened) return { ...kv, value: opened };
     const why = this.#keys.get(id)
-      ? 'it was changed in the store, or moved there from another name; delete the Secret'
-      : `it is encrypted with the key ${id}, which no server has: put that key back into ${this.#keys.place}, or delete the Secret`;
+      ? 'its encrypted value was modified in the store, or copied from another Secret; delete the Secret'
+      : `it is encrypted with the key ${id}, which no API server has; restore that key to ${this.#keys.place}, or delete the Secret`;
     if (isVersionKey(kv.key)) return { ...kv, value: unreadableVersion(why) };
     if (!this.closed.has(kv.key)) {
       this.closed.add(kv.key);
@@ -208,7 +226,7 @@ export class SealedStore implements Store {
     return { ...kv, value: unreadableSecret(kv.key.slice(secretPlaces.objects.length), why) };
   }
 
-  /** In plain; undefined when there is no key that opens it. */
+  /** Returns the plaintext of a stored value, or undefined if no available key can decrypt it. */
   tryOpen({ key: place, value }: Pick<KeyValue, 'key' | 'value'>): Buffer | undefined {
     const id = sealingKeyOf(value);
     if (id === undefined) return value;

@@ -1,16 +1,17 @@
 /**
- * Encrypted values of the store: `gantry:aes-256-gcm:<id of the key>:`, nonce, ciphertext, tag. Where the value lies goes in as additional
- * data, so it opens nowhere else.
+ * The format of encrypted store values: the header `gantry:aes-256-gcm:<key ID>:`, then the nonce, ciphertext
+ * and tag. The store key is used as additional authenticated data, so a value cannot be decrypted under a
+ * different store key.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import { keyIdLength, sealAlgorithm, sealHead, sealHeadBytes } from '../../meta/sealing-key.ts';
 
 export interface SecretKey {
-  /** Follows from the bytes: a key that was changed is another one. */
+  /** The key's ID. It is a hash of the key material, so a modified key has a different ID. */
   id: string;
-  /** When it was made, RFC 3339. */
+  /** The creation time of the key, in RFC 3339 format. */
   made: string;
-  /** 256 bits. */
+  /** The 256-bit AES key. */
   bytes: Buffer;
 }
 
@@ -28,7 +29,7 @@ export function secretKey(bytes: Buffer, made: string): SecretKey {
 
 export const newSecretKey = (made: string): SecretKey => secretKey(randomBytes(keyBytes), made);
 
-/** `place`: the key in the store. */
+/** Encrypts a value. `place` is the store key under which it will be written. */
 export function sealValue({ id, bytes }: SecretKey, place: string, value: Buffer): Buffer {
   const nonce = randomBytes(nonceBytes);
   const cipher = createCipheriv(sealAlgorithm, bytes, nonce).setAAD(Buffer.from(place));
@@ -36,7 +37,10 @@ export function sealValue({ id, bytes }: SecretKey, place: string, value: Buffer
   return Buffer.concat([sealHead(id), nonce, ...sealed, cipher.getAuthTag()]);
 }
 
-/** Undefined without the key, and for a value that was changed, or lay in another place. */
+/**
+ * Decrypts a value. Returns undefined if the key is missing, or if the value was modified or encrypted for a
+ * different store key.
+ */
 export function tryOpen(key: SecretKey | undefined, place: string, value: Buffer): Buffer | undefined {
   if (!key) return undefined;
   const nonce = value.subarray(sealHeadBytes, sealHeadBytes + nonceBytes);

@@ -1,6 +1,7 @@
 /**
- * Looks after what Secrets are encrypted with: finds or makes the first key, encrypts what is still in plain or has a former key, and
- * drops keys that nothing needs any more. All servers do so; who comes second finds nothing to do.
+ * Manages the encryption keys for Secrets: finds or generates the first key, re-encrypts Secrets that are in
+ * plaintext or use an older key, and drops keys that are no longer needed. Every API server runs this loop;
+ * the work is idempotent.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -20,10 +21,15 @@ import type { SecretKey } from './sealed-value.ts';
 
 export const secretKeysPath = '/secret-keys';
 const intervalMs = 3_600_000;
-/** A build that was just installed may be taken back, and the former reads plain Secrets alone. */
+/**
+ * How long an upgraded server waits after startup before it enables encryption. The upgrade may still be
+ * rolled back, and the previous release can read only plaintext Secrets.
+ */
 const trialMs = 10 * 60_000;
 const retryMs = 60_000;
-/** Backups of that age can be put back without further ado. */
+/**
+ * How long a replaced key is retained, so that backups up to this age can be restored without importing keys.
+ */
 const keptAfterMs = 30 * 86_400_000;
 const askMs = 3000;
 
@@ -32,30 +38,36 @@ interface Parts {
   keys: KeyRing;
   clock: Clock;
   logger: Logger;
-  /** GET, with the certificate of an API server. */
+  /** Sends a GET request to another API server, authenticated with this server's client certificate. */
   ask: (url: URL, signal: AbortSignal) => Promise<AsyncIterable<Buffer> | Buffer[]>;
 }
 
-/** What an API server says of itself in the store. */
+/** An API server's registration entry in the store. */
 export interface RegisteredServer {
   address: string;
   port: number;
-  /** It can read what is encrypted; absent in earlier versions. */
+  /** Whether the server can read encrypted Secrets. Unset for releases without encryption support. */
   readsSealed?: boolean;
 }
 
-/** How much is encrypted with each key; `''` is for plain text. */
+/**
+ * The number of Secrets and history entries that each key encrypts, by key ID. The ID `''` counts plaintext
+ * values.
+ */
 export type KeyUse = Map<string, { secrets: number; versions: number }>;
 
 export class SecretKeys {
   readonly #parts: Parts;
   readonly #loop: Loop;
   readonly #startedMs: number;
-  /** Somebody has put them here for a backup that is still to come. */
+  /**
+   * The IDs of keys that an administrator imported. They are retained even if unused, because a backup that
+   * needs them may be restored later.
+   */
   readonly #added = new Set<string>();
-  /** Names of Secrets that nobody can read. */
+  /** The `namespace/name` of each Secret that cannot be decrypted. */
   unreadable: readonly string[] = [];
-  /** Why there is no key. */
+  /** An error message explaining why no encryption key is available, if that is the case. */
   problem: string | undefined;
 
   constructor(parts: Parts) {
@@ -71,10 +83,10 @@ export class SecretKeys {
     return this.#parts.keys.all;
   }
 
-  /** Resolves when new Secrets are encrypted, unless there is a reason to wait. */
+  /** Enables encryption, unless it must be deferred because of an upgrade, and starts the background loop. */
   async start(): Promise<void> {
     await this.#begin().catch((error: unknown) => {
-      this.#parts.logger.error({ err: error }, 'Secrets are not encrypted yet');
+      this.#parts.logger.error({ err: error }, 'failed to enable Secret encryption; will retry');
     });
     this.#loop.start();
   }
@@ -83,29 +95,32 @@ export class SecretKeys {
     return this.#loop.stop();
   }
 
-  /** As KeyRing's. */
+  /** Looks for missing keys in the key file and on the other API servers; see `KeyRing.find`. */
   find(ids: readonly string[]): Promise<void> {
     return this.#parts.keys.find(ids);
   }
 
-  /** As SealedStore's. */
+  /** Returns the plaintext of a stored value, or undefined if no available key can decrypt it. */
   tryOpen(value: Pick<KeyValue, 'key' | 'value'>): Buffer | undefined {
     return this.#parts.store.tryOpen(value);
   }
 
-  /** Keys from elsewhere: of a backup, or that were lost here. */
+  /** Imports keys, such as those of a backup or those that this cluster has lost. */
   async add(keys: readonly SecretKey[]): Promise<void> {
     for (const { id } of keys) this.#added.add(id);
     await this.#parts.keys.add(keys);
     this.#loop.wake();
   }
 
-  /** From now on a new key encrypts; what there is follows in the background. */
+  /**
+   * Generates a new key, which encrypts all later writes. Existing Secrets are re-encrypted in the
+   * background.
+   */
   async rotate(): Promise<SecretKey> {
     if (!this.#parts.store.isSealing)
       throw new ApiError(
         'Conflict',
-        this.problem ?? 'Secrets are not encrypted yet: try again in some minutes',
+        this.problem ?? 'Secrets are not encrypted yet; try again in a few minutes',
       );
     const made = await this.#parts.keys.make();
     this.#loop.wake();
@@ -139,7 +154,10 @@ export class SecretKeys {
     return pauseMs;
   }
 
-  /** `successor`: the key that was made next. */
+  /**
+   * Returns whether the retention period of a replaced key has passed. `successor` is the key that replaced
+   * it.
+   */
   #isOld(successor: SecretKey): boolean {
     return this.#parts.clock.now() - Date.parse(successor.made) > keptAfterMs;
   }
@@ -160,13 +178,17 @@ export class SecretKeys {
     store.isSealing = true;
   }
 
-  /** Not while a server may run, or come back, that cannot read what is encrypted. */
+  /**
+   * Returns whether encryption may be enabled. It may not while an API server that cannot read encrypted
+   * Secrets is running, or could return through a rollback.
+   */
   async #mayBegin(): Promise<boolean> {
     const { store, clock } = this.#parts;
     let hasPlain = false;
     for await (const { value } of allUnder(store.stored, secretPlaces.objects)) {
       if (sealingKeyOf(value) !== undefined) {
-        // Even while there is no key: then none is written in plain.
+        // Encrypted Secrets already exist, so enable encryption even without a key. Writes then fail instead
+        // of storing plaintext.
         store.isSealing = true;
         return true;
       }
@@ -178,7 +200,10 @@ export class SecretKeys {
     return !hasPlain && (await this.#isWithoutPast());
   }
 
-  /** No earlier version has begun this cluster: the store is new, or somebody has a key already. */
+  /**
+   * Returns whether there is no earlier release to roll back to: the store is new, or an API server already
+   * has an encryption key.
+   */
   async #isWithoutPast(): Promise<boolean> {
     const { store, keys } = this.#parts;
     const { kv } = await store.stored.get(storeKey(names.Namespace, systemNamespace));
@@ -188,7 +213,8 @@ export class SecretKeys {
 
   async #rewrite(): Promise<void> {
     const { store, keys, logger } = this.#parts;
-    // Written anew as soon as they can be read: by that, the caches learn of it.
+    // Secrets that were served as unreadable are rewritten as soon as they can be decrypted, which makes the
+    // watch caches reload them.
     const closed = [...store.closed];
     const lost = new Set<string>();
     for await (const kv of allUnder(store.stored, secretPlaces.objects)) {
@@ -202,11 +228,17 @@ export class SecretKeys {
     for (const key of closed) if (!lost.has(key)) store.closed.delete(key);
     const unreadable = [...lost].map((key) => key.slice(secretPlaces.objects.length));
     if (unreadable.length > 0 && unreadable.join() !== this.unreadable.join())
-      logger.error({ secrets: unreadable.slice(0, 20) }, 'these Secrets cannot be read: their key is lost');
+      logger.error(
+        { secrets: unreadable.slice(0, 20) },
+        'cannot decrypt Secrets because their encryption key is missing',
+      );
     this.unreadable = unreadable;
   }
 
-  /** Whoever changed it meanwhile has encrypted it. */
+  /**
+   * Rewrites a Secret to encrypt it with the newest key. A conflict is ignored, because the concurrent write
+   * has already encrypted it.
+   */
   async #replace({ key, modRevision }: KeyValue, value: Buffer): Promise<void> {
     const { store } = this.#parts;
     await store.transact({ compares: [{ key, modRevision }], operations: [{ type: 'put', key, value }] });

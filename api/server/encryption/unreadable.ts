@@ -1,4 +1,7 @@
-/** What stands for a Secret whose key is lost: its name, and why there is no more of it. Nobody can write such an object. */
+/**
+ * Placeholders for Secrets that cannot be decrypted. A placeholder contains only the Secret's name and the
+ * reason. Clients cannot create such an object.
+ */
 import { createHash } from 'node:crypto';
 import { deflateRawSync } from 'node:zlib';
 import type { AnyKind } from '../../kinds/define-kind.ts';
@@ -7,10 +10,10 @@ import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 
-/** `key`: `namespace/name`. */
+/** Returns the encoded placeholder for a Secret that cannot be decrypted. `key` is its `namespace/name`. */
 export function unreadableSecret(key: string, why: string): Buffer {
   const { namespace, name } = splitKey(key);
-  // The same as long as it is not read.
+  // Derive the UID from the name, so that it stays stable while the Secret is unreadable.
   const uid = createHash('sha256').update(key).digest('hex').slice(0, 32);
   const metadata = { name, namespace, uid };
   return Buffer.from(
@@ -18,7 +21,10 @@ export function unreadableSecret(key: string, why: string): Buffer {
   );
 }
 
-/** Of a Secret's past (writes/versions.ts). */
+/**
+ * Returns the placeholder for an entry in a Secret's history (writes/versions.ts) whose contents are
+ * unavailable.
+ */
 export function unreadableVersion(why: string): Buffer {
   return deflateRawSync(JSON.stringify({ time: new Date(0).toISOString(), user: '', unreadable: why }));
 }
@@ -27,7 +33,7 @@ export function whyUnreadable({ unreadable }: AnyObject): string | undefined {
   return typeof unreadable === 'string' ? unreadable : undefined;
 }
 
-/** Throws ApiError InternalError for a Secret that nobody can read. */
+/** Throws ApiError InternalError if the object is the placeholder for a Secret that cannot be decrypted. */
 export function refuseUnreadable(kind: AnyKind, object: CachedObject): void {
   if (kind.plural !== names.Secret.plural || kind.group !== names.Secret.group) return;
   const why = object.fact(whyUnreadable);

@@ -56,7 +56,7 @@ describe('a task on lent room', () => {
   it('is never one of production', async () => {
     await addTask(server, 'proud', 'production', '100m');
     expect((await bind(server, 'proud', 'n1', true)).body.binds[0].status.message).toContain(
-      'it may not use what others reserve',
+      'it may not use reclaimed resources',
     );
   });
 

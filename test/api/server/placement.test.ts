@@ -58,7 +58,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     const { status, body } = await server.post(tasks, placed('later', 'n1', {}, spec));
     expect(status).toBe(409);
     expect(body.message).toContain(`${words}`);
-    expect(body.message).toContain('make it without spec.nodeName, and bind it then');
+    expect(body.message).toContain('create it without spec.nodeName, then bind it');
   });
 
   it('is bound in a second step when it uses a reservation', async () => {

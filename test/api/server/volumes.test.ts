@@ -96,15 +96,15 @@ describe('a claim', () => {
       { resources: { requests: { storage: '9728Mi' } } },
       'ephemeral-storage',
     ],
-    ['of many nodes', 'n1', { accessModes: ['ReadWriteMany'] }, 'asks for a volume of many nodes'],
-    ['of a class that makes none', 'n1', { storageClassName: 'fast' }, 'class "fast" makes none'],
+    ['of many nodes', 'n1', { accessModes: ['ReadWriteMany'] }, 'requests a multi-node access mode'],
     [
-      'of a node unable to provision local volumes',
-      'plain',
-      {},
-      'node plain, which has no place for volumes',
+      'of a class that makes none',
+      'n1',
+      { storageClassName: 'fast' },
+      'StorageClass "fast" does not provision one',
     ],
-    ['that names a volume nobody has', 'n1', { volumeName: 'kept' }, 'waits for volume kept'],
+    ['of a node unable to provision local volumes', 'plain', {}, 'node plain, which has no volume directory'],
+    ['that names a volume nobody has', 'n1', { volumeName: 'kept' }, 'is waiting for volume kept'],
   ] as const)('%s is refused to a task', async (_case, node, spec, message) => {
     const name = `c${message.length}`;
     if (spec) await server.post(claims, claimDraft(name, spec));
@@ -116,7 +116,9 @@ describe('a claim', () => {
     await made('alone', 'own', { accessModes: ['ReadWriteOncePod'] });
     await server.post(tasks, taskWith('other', 'own'));
     expect((await bind(server, 'alone', 'n2')).status).toBe(201);
-    expect(await refusalOf('other', 'n2')).toContain('is for one task, and default/alone has it');
+    expect(await refusalOf('other', 'n2')).toContain(
+      'is ReadWriteOncePod and already in use by task default/alone',
+    );
     await server.mergePatch(`${tasks}/alone/status`, { status: { phase: 'Failed' } });
     expect((await bind(server, 'other', 'n2')).status).toBe(201);
   });

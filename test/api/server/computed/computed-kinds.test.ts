@@ -115,7 +115,12 @@ describe('ComponentStatuses', () => {
     const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
     const { body } = await server.get('/api/v1/componentstatuses', { headers });
     expect(body.rows.map(({ cells }: { cells: unknown[] }) => cells)).toEqual([
-      ['controller-manager', 'Unhealthy', '', 'c1 has renewed its Lease last at 2020-01-01T00:00:00.000000Z'],
+      [
+        'controller-manager',
+        'Unhealthy',
+        '',
+        'leader c1 has not renewed its Lease since 2020-01-01T00:00:00.000000Z',
+      ],
       ['scheduler', 'Healthy', 'ok', ''],
       ['etcd-0', 'Healthy', 'ok', ''],
     ]);

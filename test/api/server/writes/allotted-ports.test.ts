@@ -95,6 +95,6 @@ describe('a port that may be any', () => {
     const binding = { metadata: { name: 'late' }, target: { kind: 'Node', name: 'full' } };
     const { status, body } = await server.post(`${tasks}/late/binding`, binding);
     expect(status).toBe(409);
-    expect(body.message).toContain('all ports that are allotted are taken');
+    expect(body.message).toContain('all dynamic host ports are in use');
   });
 });
