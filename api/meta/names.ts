@@ -1,4 +1,7 @@
-/** Names and paths, and what they may look like (RFC 1123, Kubernetes' validation). Each check returns what is wrong, or undefined. */
+/**
+ * Validates names and paths by the rules of RFC 1123 and Kubernetes. Each `…Error` function returns an error
+ * message, or undefined if the value is valid.
+ */
 
 const label = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/;
 const longLabel = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/;
@@ -7,7 +10,10 @@ const environmentName = /^[\x20-\x3c\x3e-\x7e]+$/;
 const pathSegment = /^[A-Za-z0-9._:~@!$&'()*+,=-]{1,253}$/;
 const configKey = /^[-._a-zA-Z0-9]{1,253}$/;
 
-/** A DNS-1123 label: namespaces, containers, ports, jobs (their tasks' names must fit host names). */
+/**
+ * Validates a DNS-1123 label, as used for namespaces, containers, ports and jobs (whose task names must be
+ * valid host names).
+ */
 export function dnsLabelError(name: string, maxLength = 63): string | undefined {
   if (name.length > maxLength) return `must be no more than ${maxLength} characters`;
   if (!label.test(name))
@@ -15,7 +21,10 @@ export function dnsLabelError(name: string, maxLength = 63): string | undefined 
   return undefined;
 }
 
-/** A DNS-1123 subdomain: most object names. As in Kubernetes, its parts may be longer than those of host names. */
+/**
+ * Validates a DNS-1123 subdomain, the rule for most object names. As in Kubernetes, a segment may exceed the
+ * 63 characters allowed in host names.
+ */
 export function dnsSubdomainError(name: string): string | undefined {
   if (name.length > 253) return 'must be no more than 253 characters';
   if (!name.split('.').every((part) => longLabel.test(part))) {
@@ -24,14 +33,17 @@ export function dnsSubdomainError(name: string): string | undefined {
   return undefined;
 }
 
-/** What can stand between two slashes of a path as it is: names of roles, such as system:viewer. */
+/**
+ * Validates a name that must be usable as a URL path segment without escaping, such as the role name
+ * system:viewer.
+ */
 export function pathSegmentError(segment: string): string | undefined {
   return pathSegment.test(segment) && segment !== '.' && segment !== '..'
     ? undefined
     : "must be at most 253 letters, digits or any of ._:~@!$&'()*+,=-, and not . or ..";
 }
 
-/** `[prefix/]name`: label, annotation, resource and condition keys. */
+/** Validates a key of the form `[prefix/]name`, as used for labels, annotations, resources and conditions. */
 export function qualifiedNameError(key: string): string | undefined {
   const parts = key.split('/');
   const name = parts.at(-1) ?? '';
@@ -62,12 +74,15 @@ export function configKeyError(key: string): string | undefined {
     : "must be letters, digits, '-', '_' or '.'";
 }
 
-/** Leads to something within where it starts. */
+/** Reports whether a path is relative and stays inside its base directory. */
 export function isRelativePath(path: string): boolean {
   return isPlainPath(`/${path}`) && !path.startsWith('/');
 }
 
-/** Absolute, not the root, short enough, and with nothing in it that could lead elsewhere. */
+/**
+ * Reports whether a path is absolute, is not the root, has at most 4096 characters and contains no `..`
+ * segment or NUL.
+ */
 export function isPlainPath(path: string): boolean {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
   return /^\/[^\0]{1,4095}$/.test(path) && parts.length > 0 && !parts.includes('..');

@@ -35,7 +35,10 @@ export interface ObjectMeta {
   /** Counts changes of the spec (everything but metadata and status); starts at 1. */
   generation?: number;
   creationTimestamp?: string;
-  /** Set once, by the server, when deletion was asked for; the object goes when its finalizers and grace are through. */
+  /**
+   * Set once by the server when deletion is requested. The object is removed after its finalizers are cleared
+   * and its grace period ends.
+   */
   deletionTimestamp?: string;
   deletionGracePeriodSeconds?: number;
   labels?: Record<string, string>;
@@ -51,7 +54,7 @@ export interface KubeObject {
   metadata: ObjectMeta;
 }
 
-/** An object as some code holds it when only its metadata, spec and status matter. */
+/** An object of any kind, with untyped spec and status. */
 export interface AnyObject extends KubeObject {
   spec?: Record<string, unknown>;
   status?: Record<string, unknown>;
@@ -115,7 +118,7 @@ export function timestamp(epochMs: number): string {
   return timestamps.get(Math.floor(epochMs / 1000), timestampOf);
 }
 
-/** For file names: `20300101T000000Z`. */
+/** Formats a time for use in file names, such as `20300101T000000Z`. */
 export function compactTimestamp(epochMs: number): string {
   return timestamp(epochMs).replace(/[-:]/g, '');
 }
@@ -131,7 +134,7 @@ export function microTimestamp(epochMs: number): string {
   return `${new Date(epochMs).toISOString().slice(0, -1)}000Z`;
 }
 
-/** Puts the finalizer on, also where a write has left it out, unless the object is being deleted. */
+/** Adds the finalizer, even if an update removed it, unless the object is being deleted. */
 export function keepFinalizer(metadata: ObjectMeta, finalizer: string): void {
   const { deletionTimestamp, finalizers = [] } = metadata;
   if (deletionTimestamp === undefined && !finalizers.includes(finalizer))

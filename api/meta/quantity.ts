@@ -44,7 +44,7 @@ const scales = new Map<string, Scale>([
 
 const shape = /^([+-]?)(\d*)(?:\.(\d*))?([numkMGTPE]|[KMGTPE]i|[eE][+-]?\d{1,3})?$/;
 
-/** Digits beyond these are no resource anybody has, and only cost time. */
+/** Limits the digits of a quantity. No real resource needs more, and longer numbers are slow to parse. */
 const maxDigits = 40;
 /** 2^63-1 units: Kubernetes' own bound. */
 const maxNano = (2n ** 63n - 1n) * NANO;
@@ -56,10 +56,10 @@ export interface Quantity {
   family: QuantityFamily;
 }
 
-/** The same few texts come with every task. */
+/** Caches parsed quantities, because the same few strings recur in every task. */
 const known = new Memo<string | number, Readonly<Quantity>>(1000);
 
-/** Throws ApiError BadRequest when `text` is no quantity. */
+/** Parses a quantity. Throws ApiError BadRequest if it is invalid. */
 export function parseQuantity(text: string | number): Readonly<Quantity> {
   return known.get(text, parse);
 }
@@ -71,7 +71,7 @@ function parse(text: string | number): Readonly<Quantity> {
   if (!match || whole.length + fraction.length === 0 || whole.length + fraction.length > maxDigits) {
     throw new ApiError(
       'BadRequest',
-      `${JSON.stringify(written.slice(0, 100))} is not a quantity: want a number with an optional suffix such as 500m, 1.5, 64Mi or 2Gi`,
+      `${JSON.stringify(written.slice(0, 100))} is not a quantity: expected a number with an optional suffix such as 500m, 1.5, 64Mi or 2Gi`,
     );
   }
   const digits = BigInt(whole + fraction);
@@ -82,7 +82,7 @@ function parse(text: string | number): Readonly<Quantity> {
       ? digits * numerator * 10n ** BigInt(tenPower)
       : divideUp(digits * numerator, 10n ** BigInt(-tenPower));
   if (nano > maxNano)
-    throw new ApiError('BadRequest', `${JSON.stringify(written)} is too large: the most is 2^63-1`);
+    throw new ApiError('BadRequest', `${JSON.stringify(written)} is too large: the maximum is 2^63-1`);
   return Object.freeze({ nano: sign === '-' ? -nano : nano, family });
 }
 
@@ -130,7 +130,7 @@ export function canonicalQuantity(text: string | number): string {
   return formatQuantity(parseQuantity(text));
 }
 
-/** A quantity in its canonical text, anything else as it is. */
+/** Returns the canonical form of a quantity. Other values are returned unchanged. */
 export function canonicalForm(value: unknown): unknown {
   if (typeof value !== 'string' && typeof value !== 'number') return value;
   try {
@@ -175,7 +175,7 @@ export function formatMebibytes(bytes: number): string {
 
 /** A map of resource name to quantity, as in `resources.requests` and `status.allocatable`. */
 export type ResourceList = Record<string, string>;
-/** The same as integers: cpu in milli, everything else in whole units. */
+/** Resource quantities as integers: CPU in millicores, everything else in whole units. */
 export type ResourceAmounts = Record<string, number>;
 
 export function resourceAmounts(list: Readonly<Record<string, string | number>> = {}): ResourceAmounts {
@@ -186,24 +186,24 @@ export function resourceAmounts(list: Readonly<Record<string, string | number>> 
   return amounts;
 }
 
-/** Changes `sum` by so many `times` the amounts. */
+/** Adds `amounts`, multiplied by `times`, to `sum` in place. */
 export function addAmounts(sum: ResourceAmounts, amounts: ResourceAmounts, times = 1): void {
   for (const name in amounts) sum[name] = (sum[name] ?? 0) + amounts[name]! * times;
 }
 
-/** Whether there is no more of any resource than `most` has of it. */
+/** Reports whether every amount is at most the corresponding amount in `most`. */
 export function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
   return Object.entries(amounts).every(([name, amount]) => amount <= (most[name] ?? 0));
 }
 
-/** Of each resource the larger amount. */
+/** Returns the per-resource maximum. */
 export function largerAmounts(one: ResourceAmounts, other: ResourceAmounts): ResourceAmounts {
   const larger = { ...one };
   for (const [name, amount] of Object.entries(other)) larger[name] = Math.max(larger[name] ?? 0, amount);
   return larger;
 }
 
-/** Of each resource the smaller amount; one that is not in both counts as it is. */
+/** Returns the per-resource minimum. A resource that is in only one argument keeps its amount. */
 export function smallerAmounts(one: ResourceAmounts, other: ResourceAmounts): ResourceAmounts {
   const smaller = { ...one };
   for (const [name, amount] of Object.entries(other))
@@ -211,7 +211,10 @@ export function smallerAmounts(one: ResourceAmounts, other: ResourceAmounts): Re
   return smaller;
 }
 
-/** `lent cpu` is written as cpu is: no name of a resource has a space. */
+/**
+ * Formats an amount in its resource's unit. A prefix before a space is ignored, so `lent cpu` is formatted
+ * like `cpu`.
+ */
 export function formatAmount(resource: string, amount: number): string {
   const unit = resource.slice(resource.lastIndexOf(' ') + 1);
   if (unit === 'cpu') return formatMilliCpu(amount);
@@ -220,7 +223,7 @@ export function formatAmount(resource: string, amount: number): string {
   return isBytes ? formatBytes(amount) : String(amount);
 }
 
-/** As the API stores it: canonical, and without those there is nothing of. */
+/** Converts amounts to canonical quantities as the API stores them, omitting those that are not positive. */
 export function resourceList(amounts: ResourceAmounts): ResourceList {
   return Object.fromEntries(
     Object.entries(amounts)

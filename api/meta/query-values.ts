@@ -1,18 +1,24 @@
 /**
- * Values in the query of a request, read as Kubernetes' API server reads them: every client's spelling of a yes, a
- * number or a duration means the same here, to the API server and to node agents. Pure.
+ * Parses boolean, integer and duration query parameters as the Kubernetes API server does. Shared by the API
+ * server and node agents, so that both accept the same spellings. Pure functions.
  */
 
 import { goDurationMs } from '../../lib/duration.ts';
 import { ApiError } from './api-error.ts';
 
-/** Every value but `0` and `false` is a yes, also none at all (`?watch`); `absent` is for a name that is not there. */
+/**
+ * Parses a boolean parameter. Any value but `0` and `false` is true, including none (`?watch`). Returns
+ * `absent` if the parameter is missing.
+ */
 export function flagOf(query: URLSearchParams, name: string, absent = false): boolean {
   const text = query.get(name);
   return text === null ? absent : text !== '0' && text.toLowerCase() !== 'false';
 }
 
-/** With or without a sign. Undefined when it is absent or empty; throws ApiError BadRequest. */
+/**
+ * Parses a signed integer parameter. Returns undefined if it is missing or empty, and throws ApiError
+ * BadRequest if it is invalid.
+ */
 export function numberOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;
@@ -22,14 +28,17 @@ export function numberOf(query: URLSearchParams, name: string): number | undefin
   return number;
 }
 
-/** The same for what cannot be less than `least`. */
+/** Parses an integer parameter that must be at least `least`. */
 export function countOf(query: URLSearchParams, name: string, least = 0): number | undefined {
   const number = numberOf(query, name);
   if (number !== undefined && number < least) throw badParameter(name, number, `must be at least ${least}`);
   return number;
 }
 
-/** `1m30s`, in milliseconds; a number without a unit is in seconds. Undefined when it is absent or empty; throws ApiError BadRequest. */
+/**
+ * Parses a duration such as `1m30s` into milliseconds; a bare number is in seconds. Returns undefined if it
+ * is missing or empty, and throws ApiError BadRequest if it is invalid.
+ */
 export function durationMsOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;

@@ -6,7 +6,7 @@ export const sealHeadBytes = opening.length + keyIdLength + 1;
 
 export const sealHead = (keyId: string): Buffer => Buffer.concat([opening, Buffer.from(`${keyId}:`)]);
 
-/** The key that a value was encrypted with; undefined for one in plain. */
+/** Returns the ID of the key that a value is encrypted with, or undefined for a plaintext value. */
 export function sealingKeyOf(value: Buffer): string | undefined {
   const isSealed = value.length >= sealHeadBytes && opening.equals(value.subarray(0, opening.length));
   return isSealed ? value.toString('latin1', opening.length, opening.length + keyIdLength) : undefined;

@@ -1,11 +1,11 @@
 /**
- * How Kubernetes reads YAML: as options for the `yaml` package. People's files are written for kubectl, whose Go
- * library follows YAML 1.1 in most of what it makes of words without quotes: `0400` is octal and `yes` is true, but
- * dates and `1:30` are text. Keys are always text, as they are written.
+ * Options that make the `yaml` package parse like kubectl, for which users' manifests are written. Its Go
+ * library mostly follows YAML 1.1 for unquoted scalars: `0400` is octal and `yes` is true, but dates and
+ * `1:30` are strings. Keys are always strings, exactly as written.
  */
 import type { DocumentOptions, ParseOptions, ScalarTag, SchemaOptions } from 'yaml';
 
-/** `0400`, as modes of files are written: a number in YAML 1.2 too, but another one. */
+/** Parses file modes such as `0400` as octal. YAML 1.2 would read them as decimal. */
 export const octals: ScalarTag = {
   tag: 'tag:yaml.org,2002:int',
   default: true,
@@ -49,12 +49,14 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
   customTags: (tags) => [octals, integers, fractions, truths, binary, timestamps, ...tags],
 };
 
-/** Whether a word without quotes, for which the rules above have another value, is text in YAML 1.2. */
+/**
+ * Reports whether an unquoted scalar that kubectl reads as a boolean or number would be a string in YAML 1.2.
+ */
 export function isTextElsewhere(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);
 }
 
-/** A leading zero makes it octal, unless it has a digit that no octal number has. */
+/** Parses an integer. A leading zero makes it octal, unless it contains an 8 or 9. */
 function integerOf(text: string): number {
   const [, sign, digits = ''] = /^([-+]?)(.*)$/.exec(text.replaceAll('_', '')) ?? [];
   const size = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);

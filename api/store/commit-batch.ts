@@ -1,9 +1,9 @@
 /**
- * One group commit in the making: transactions are evaluated in turn against the published heads plus
- * what the batch already changed, and get their revisions.
+ * A group commit under construction. Transactions are evaluated in order against the published state plus the
+ * batch's earlier changes, and are assigned revisions.
  *
- * Pure bookkeeping, no I/O. Nothing outside sees any of it before the log has the batch; dropping the
- * object is the rollback.
+ * Does no I/O. Nothing is visible to readers until the batch is in the log, so discarding the object rolls it
+ * back.
  */
 import { ApiError } from '../meta/api-error.ts';
 import type { KeyIndex } from './key-index.ts';
@@ -25,7 +25,7 @@ export class CommitBatch implements LogBatch {
   revision: Revision;
   readonly #published: PublishedState;
   readonly #heads = new Map<string, KeyValue | undefined>();
-  /** True: granted in this batch; false: revoked in it. */
+  /** The leases changed in this batch: true if granted, false if revoked. */
   readonly #leases = new Map<number, boolean>();
 
   constructor(published: PublishedState) {
@@ -56,7 +56,10 @@ export class CommitBatch implements LogBatch {
     this.#leases.set(lease.id, true);
   }
 
-  /** Ends a lease and deletes its keys, as many at a revision as it may have. Does nothing when the lease is gone. */
+  /**
+   * Revokes a lease and deletes its keys, at most `maxOperations` per revision. Does nothing if the lease
+   * does not exist.
+   */
   revoke(id: number): void {
     if (!this.#hasLease(id)) return;
     const candidates = new Set([...this.#published.leases.keysOf(id), ...this.#heads.keys()]);

@@ -1,17 +1,17 @@
 /**
- * Group commit: whatever was queued while one batch was being made durable goes into the next one.
+ * Group commit: writes that are queued while one batch is being persisted go into the next batch.
  *
- * Invariant: one batch at a time; a caller is answered after its batch is durable and published, or failed
- * with it.
+ * Invariant: only one batch is in flight. A caller's promise resolves after its batch is durable and
+ * published, and rejects if the batch fails.
  */
 import { asApiError } from '../meta/api-error.ts';
 import type { CommitBatch } from './commit-batch.ts';
 
 export interface CommitSteps {
   begin(): CommitBatch;
-  /** Makes it durable, all or nothing. */
+  /** Writes the batch durably and atomically. */
   append(batch: CommitBatch): Promise<void>;
-  /** Makes it visible. */
+  /** Makes the batch visible to readers and watchers. */
   publish(batch: CommitBatch): void;
 }
 
@@ -22,7 +22,7 @@ interface Queued {
   failed(error: Error): void;
 }
 
-/** What one batch may carry, so that one giant queue does not become one giant write. */
+/** The size limit of a batch, so that a long queue does not turn into one huge write. */
 const maxBatchBytes = 4 << 20;
 
 export class CommitQueue {
@@ -34,7 +34,10 @@ export class CommitQueue {
     this.#steps = steps;
   }
 
-  /** Evaluates on the heads of its turn; resolves with the outcome once it is durable and published. */
+  /**
+   * Queues `evaluate` to run against the latest state in an upcoming batch. Resolves with its result once
+   * that batch is durable and published.
+   */
   submit<T>(sizeBytes: number, evaluate: (batch: CommitBatch) => T): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       let outcome: T;
@@ -55,7 +58,7 @@ export class CommitQueue {
   }
 
   async #run(): Promise<void> {
-    // Callers of the same turn of the event loop share the first batch.
+    // Yield once, so that writes submitted in the same tick share the first batch.
     await Promise.resolve();
     while (this.#queue.length > 0) await this.#commit(this.#take());
     this.#running = undefined;

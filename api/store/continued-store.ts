@@ -1,9 +1,10 @@
 /**
- * A store that another one was moved into: its revisions go on from that one's, so that a version seen before the move is
- * older than any seen after it. etcd counts from 1 in every new cluster; here a constant is added on the way out, and taken
- * off on the way in.
+ * Wraps a store that data was migrated into, so that its revisions continue from those of the source store
+ * and every resourceVersion from before the migration is older than any after it. A new etcd cluster counts
+ * from 1, so an offset is added to outgoing revisions and subtracted from incoming ones.
  *
- * Invariant: what was before the move can be neither read nor watched (Expired), and no compare with it holds.
+ * Invariant: revisions from before the migration cannot be read or watched (Expired), and compares against
+ * them fail.
  */
 import { ApiError, asApiError } from '../meta/api-error.ts';
 import type {
@@ -21,14 +22,14 @@ import type {
 } from './store.ts';
 import { expired, RevisionError } from './store-errors.ts';
 
-/** Beside the keys of the API server, which begin with a slash. */
+/** The key of the migration record. It cannot collide with API server keys, which begin with a slash. */
 export const noteKey = 'moved';
 
-/** Stands in a store that another one was moved into, from the first key on. */
+/** The migration record, which is present in the destination store from the first copied key onwards. */
 export interface MoveNote {
-  /** The last revision of the store that was moved. */
+  /** The last revision of the source store. */
   revision: Revision;
-  /** Its last key has arrived. */
+  /** Whether all keys have been copied. */
   isComplete: boolean;
 }
 
@@ -37,17 +38,22 @@ export async function readMoveNote(store: Store): Promise<MoveNote | undefined> 
   return kv && (JSON.parse(kv.value.toString()) as MoveNote);
 }
 
-/** No key is ever at it. */
+/** A revision that no key ever has, used to make a compare fail. */
 const never = Number.MAX_SAFE_INTEGER;
 
 export class ContinuedStore implements Store {
   readonly #store: Store;
   readonly #read: () => Promise<Revision>;
-  /** The last revision of the store that was moved; 0 when none was, undefined until it is known. */
+  /**
+   * The last revision of the source store: 0 if there was no migration, and undefined until it has been read.
+   */
   #offset: Revision | undefined;
   #asked: Promise<Revision> | undefined;
 
-  /** `read`: asked before the first use, and again until it has an answer. */
+  /**
+   * `read` returns the revision offset. It is called on first use, and again on later calls until it
+   * succeeds.
+   */
   constructor(store: Store, read: () => Promise<Revision> = () => continuedFrom(store)) {
     this.#store = store;
     this.#read = read;
@@ -167,22 +173,28 @@ export class ContinuedStore implements Store {
   }
 }
 
-/** 0 for a store that nothing was moved into. Throws ApiError ServiceUnavailable while a move is not complete. */
+/**
+ * Returns the source store's last revision, or 0 if there was no migration. Throws ApiError
+ * ServiceUnavailable while a migration is incomplete.
+ */
 async function continuedFrom(store: Store): Promise<Revision> {
   const note = await readMoveNote(store);
   if (note && !note.isComplete)
-    throw new ApiError('ServiceUnavailable', 'the move of data into this store was cut off: run it again');
+    throw new ApiError(
+      'ServiceUnavailable',
+      'the migration of data into this store was interrupted; run it again',
+    );
   return note?.revision ?? 0;
 }
 
-/** Throws ApiError Expired for a revision from before the move. */
+/** Subtracts the offset from a revision. Throws ApiError Expired for a revision from before the migration. */
 function before(revision: Revision | undefined, offset: Revision): { revision?: Revision } {
   if (revision === undefined) return {};
   if (offset > 0 && revision <= offset) throw expired(revision, offset);
   return { revision: revision - offset };
 }
 
-/** Errors name revisions too. */
+/** Returns a handler that rethrows an error with the offset added to the revisions that it mentions. */
 function laterError(offset: Revision): (error: unknown) => never {
   return (error) => {
     throw error instanceof RevisionError ? error.later(offset) : error;
@@ -194,7 +206,7 @@ function compared(modRevision: Revision, offset: Revision): Revision {
   return modRevision > offset ? modRevision - offset : never;
 }
 
-/** In place: etcd's answers are nobody else's. */
+/** Adds the offset to a key's revisions in place, which is safe because etcd responses are not shared. */
 function later(kv: KeyValue, offset: Revision): KeyValue {
   kv.createRevision += offset;
   kv.modRevision += offset;

@@ -1,8 +1,9 @@
 /**
- * The durable store inside the API server's process: a LevelDB directory, no server to install.
+ * The durable store embedded in the API server process: a LevelDB directory, with no separate server to
+ * install.
  *
- * Opening reads the whole log once and rebuilds the index (measured: 425,000 revisions in 1.4 s). One
- * process at a time has the directory; LevelDB's LOCK file sees to that (not on network file systems).
+ * Opening it reads the whole log and rebuilds the index (measured: 425,000 revisions in 1.4 s). LevelDB's
+ * LOCK file limits the directory to one process at a time, except on network file systems.
  */
 import { chmod } from 'node:fs/promises';
 import { ClassicLevel } from 'classic-level';
@@ -22,11 +23,14 @@ import { defaultCompactEverySeconds, startCompaction } from './periodic-compacti
 import { eventKey } from './store-event.ts';
 
 export interface EmbeddedOptions extends MvccOptions {
-  /** Default 300; 0 turns automatic compaction off. */
+  /** The interval between automatic compactions. Defaults to 300; 0 disables them. */
   compactEverySeconds?: number;
   /** Puts are refused (InsufficientStorage) when less than this is free on the disk. Default 32 MiB. */
   reserveBytes?: number;
-  /** A write has failed: all further ones are refused until the store is opened again, and now it can be. */
+  /**
+   * Called when the store can be reopened after a failed write. Until it is reopened, all writes are
+   * rejected.
+   */
   onBroken?: () => void;
 }
 
@@ -96,7 +100,7 @@ async function assertFormat(database: Database, directory: string): Promise<void
 async function recover(database: Database): Promise<Recovered> {
   const compactRevision = Number((await database.get(compactRevisionKey)) ?? 0);
   const index = new KeyIndex();
-  // A tombstone at the compact revision is gone from the log, and may have been the newest entry.
+  // Compaction removes a tombstone at the compact revision, which may have been the newest log entry.
   let revision = Math.max(1, compactRevision);
   const range = { gte: Buffer.from('L'), lt: Buffer.from('M'), highWaterMarkBytes: readAheadBytes };
   for await (const [key, record] of database.iterator(range)) {

@@ -1,8 +1,11 @@
-/** Between our shapes and etcd's: keys get the store's prefix, int64 strings become numbers. */
+/**
+ * Converts between the store's types and etcd's: adds the store's key prefix, and turns int64 strings into
+ * numbers.
+ */
 import type { IEvent, IKeyValue } from 'etcd3';
 import type { KeyValue, StoreEvent } from './store.ts';
 
-/** Keys of one store inside an etcd that others may use too. */
+/** The keys of one store within an etcd cluster that may be shared. */
 export class KeySpace {
   readonly #prefix: string;
   readonly #prefixBytes: number;
@@ -16,13 +19,16 @@ export class KeySpace {
     return Buffer.from(this.#prefix + key);
   }
 
-  /** etcd's half-open range of all keys that begin with `prefix`; `after` leaves out what comes before and at it. */
+  /**
+   * Returns etcd's half-open range for the keys that begin with `prefix`, limited to those that sort after
+   * `after`.
+   */
   range(prefix: string, after?: string): { key: Buffer; range_end: Buffer } {
     const start = this.key(prefix);
     const range_end = endOfPrefix(start);
     const from = after === undefined ? start : this.key(`${after}\0`);
     const key = Buffer.compare(from, start) > 0 ? from : start;
-    // An empty key means nothing to etcd; \0 is the first there is.
+    // etcd does not accept an empty key; \0 is the smallest valid one.
     return { key: key.length === 0 ? Buffer.alloc(1) : key, range_end };
   }
 
@@ -47,7 +53,9 @@ export class KeySpace {
   }
 }
 
-/** The first key after all that begin with `prefix`; \0, etcd's word for "no end", when there is none. */
+/**
+ * Returns the first key after all keys that begin with `prefix`, or \0 (unbounded, to etcd) if there is none.
+ */
 function endOfPrefix(prefix: Buffer): Buffer {
   const end = Buffer.from(prefix);
   for (let at = end.length - 1; at >= 0; at--) {
@@ -59,8 +67,8 @@ function endOfPrefix(prefix: Buffer): Buffer {
 }
 
 /**
- * A decoded value is a view into the whole message it came in. Values live long in caches, and one
- * survivor would keep a page of thousands in memory; so those in company get memory of their own.
+ * Copies a value out of a much larger buffer. A decoded value is a view into its whole gRPC message, so one
+ * long-lived cache entry would otherwise keep a page of thousands of values in memory.
  */
 function ownBuffer(value: Buffer): Buffer {
   if (value.byteLength * 2 >= value.buffer.byteLength) return value;

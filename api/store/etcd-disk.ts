@@ -4,7 +4,10 @@ import { statfsSync } from 'node:fs';
 /** etcd allocates its write-ahead log in files of this size. */
 const reserveBytes = 64 << 20;
 
-/** Infinite if the directory cannot be examined, as before etcd has created it. */
+/**
+ * Returns the free bytes on the directory's disk, or Infinity if it cannot be examined, for example before
+ * etcd has created it.
+ */
 export function freeBytesIn(directory: string): number {
   try {
     const { bavail, bsize } = statfsSync(directory);
@@ -14,7 +17,7 @@ export function freeBytesIn(directory: string): number {
   }
 }
 
-/** The message for an administrator, or undefined while there is enough space. */
+/** Returns a low disk space message for the administrator, or undefined if there is enough space. */
 export function diskShortage(directory: string | undefined): string | undefined {
   if (directory === undefined) return undefined;
   const free = freeBytesIn(directory);

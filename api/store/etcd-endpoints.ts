@@ -1,9 +1,10 @@
 /**
- * The connections to etcd's members, and how one call is made.
+ * Manages the connections to etcd members and sends calls over them.
  *
- * etcd3 is used as an RPC layer only: its retries double writes and its circuit breaker fails innocent
- * calls (measured), so both are off. Calls stick to one member and move on when it is in trouble. A write
- * is sent again only when it provably never left this process; a read also when the connection broke.
+ * The etcd3 package is used only for RPC. Its retries duplicate writes and its circuit breaker fails
+ * unrelated calls (both measured), so they are disabled. Calls use one member until it fails, then the next.
+ * A write is retried only if it provably never left this process; a read is also retried after a broken
+ * connection.
  */
 import { type CallOptions, status as grpcStatus, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { noop } from 'cockatiel';
@@ -26,13 +27,13 @@ export interface EndpointOptions {
   endpoints: readonly string[];
   tls?: EtcdTls | undefined;
   clock: Clock;
-  /** For one unary call; default 2000. */
+  /** The deadline of a unary call. Defaults to 2000. */
   deadlineMs?: number;
-  /** What to add to the error of a call that etcd did not answer: the likely cause, or what to do. */
+  /** Returns the likely cause or remedy to add to the error when etcd does not respond. */
   explainOutage?: () => string | undefined;
 }
 
-/** A gRPC stream, as far as it is looked after here. */
+/** The subset of a gRPC stream that the liveness check needs. */
 interface Followed {
   on(event: 'data' | 'status', listener: () => void): unknown;
   cancel(): void;
@@ -42,28 +43,34 @@ interface Member {
   client: Etcd3;
   pulse: Pulse;
   streams: Set<Followed>;
-  /** What a gRPC call names as its peer before it has a connection. */
+  /** The peer name that a gRPC call reports before it has a connection. */
   target: string;
 }
 
 const defaultDeadlineMs = 2000;
-/** A member that says nothing for so long on its streams is asked whether it lives: gRPC itself may ask only rarely. */
+/**
+ * A member whose streams are idle for this long is probed, because gRPC's keepalive pings are limited to a
+ * low rate.
+ */
 const quietMs = 1000;
-/** Measured: etcd3 is fastest with some 64 calls under way; more only wait longer. */
+/**
+ * The limit on concurrent calls. Measured: etcd3 reaches peak throughput at about 64, and more only adds
+ * latency.
+ */
 const maxInFlight = 128;
 
 const channelOptions = {
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
-  // etcd cuts connections that ping without calls.
+  // etcd closes connections that send pings with no active calls.
   'grpc.keepalive_permit_without_calls': 0,
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
-  // A member that is back is used at once, not after gRPC's two minutes.
+  // Reconnect to a recovered member promptly, rather than after gRPC's default backoff of up to two minutes.
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
   'grpc.enable_retries': 0,
-  // Own connections for watches, so that a flood of events does not stand in the way of calls.
+  // Give watches their own connections, so that a flood of events does not delay other calls.
   'grpc.use_local_subchannel_pool': 1,
 };
 
@@ -72,7 +79,7 @@ export class EtcdEndpoints {
   readonly #options: EndpointOptions;
   readonly #members: readonly Member[];
   readonly #clock: Clock;
-  /** For one unary call. */
+  /** The deadline of a unary call. */
   readonly deadlineMs: number;
   readonly #inFlight = new InFlightLimit(maxInFlight);
   readonly #memberOf = new WeakMap<Followed, Member>();
@@ -102,31 +109,31 @@ export class EtcdEndpoints {
     return use(member).finally(() => member.close());
   }
 
-  /** Streams end with UNAVAILABLE when the member loses its leader, instead of going silent. */
+  /** Opens a stream that fails with UNAVAILABLE, rather than stalling, if the member loses its leader. */
   openStream<T>(open: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {
     this.#assertOpen();
     return open(this.#members[this.#current]!.client, { interceptors: [requireLeader] });
   }
 
-  /** The same for a stream that is to stay open: it also ends when its member falls silent. */
+  /** Opens a long-lived stream like `openStream`, and also cancels it if its member stops responding. */
   async follow<T extends Followed>(open: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {
     const member = this.#members[this.#current]!;
     const { streams, pulse } = member;
     const stream = await this.openStream(open);
     this.#memberOf.set(stream, member);
-    // With no other member to go to, gRPC's own patience is enough.
+    // With no other member to fail over to, gRPC's keepalive timeout is sufficient.
     if (this.#members.length === 1) return stream;
     streams.add(stream);
     pulse.begin();
     stream.on('data', () => pulse.heard());
-    // The last thing that gRPC says of any stream.
+    // `status` is the last event that gRPC emits on any stream.
     stream.on('status', () => {
       if (streams.delete(stream)) pulse.end();
     });
     return stream;
   }
 
-  /** The next call goes to another member than this stream's, if there is one. */
+  /** Directs the next call to a member other than the one serving this stream, if there is another. */
   leave(stream: Followed): void {
     if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#moveOn();
   }
@@ -140,7 +147,8 @@ export class EtcdEndpoints {
     const streams = new Set<Followed>();
     const pulse = new Pulse({
       clock: this.#clock,
-      // Longer than it is waited for: the pulse says when it is over.
+      // Use a deadline beyond the probe timeout, so that the liveness check decides when the probe has
+      // failed.
       ask: () => client.maintenance.status({ deadline: this.deadline() + this.deadlineMs }),
       timeoutMs: this.deadlineMs,
       quietMs: () => quietMs,
@@ -151,7 +159,7 @@ export class EtcdEndpoints {
     return { client, pulse, streams, target: `dns:${endpoint}` };
   }
 
-  /** For every call its own point in time, in ms since the epoch. */
+  /** Returns the deadline for a call that starts now, in Unix milliseconds. */
   deadline(): number {
     return this.#clock.now() + this.deadlineMs;
   }
@@ -161,7 +169,10 @@ export class EtcdEndpoints {
     for (const { client } of this.#members) client.close();
   }
 
-  /** A burst waits here, where giving up is harmless, not inside gRPC, where it leaves the outcome open. */
+  /**
+   * Queues excess calls here, where a timeout is harmless, rather than in gRPC, where it leaves the outcome
+   * of a write unknown.
+   */
   #attempt<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const cameAtMs = this.#clock.monotonicMs();
     return this.#inFlight.run(async () => {
@@ -172,7 +183,8 @@ export class EtcdEndpoints {
 
   async #send<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const deadline = this.deadline();
-    // One attempt more than members: a connection that a failing call reset may be a healthy one.
+    // Make one more attempt than there are members, because a failing call may have reset a healthy
+    // connection.
     for (let left = this.#members.length; ; left--) {
       this.#assertOpen();
       const at = this.#current;

@@ -1,24 +1,27 @@
 /**
- * Whether a peer lives that says nothing: asked on another way, for as long as something is under way with it. One that is
- * frozen or unplugged leaves its connections standing, and whoever waits on them would wait for their deadline, or for ever.
+ * Detects a dead peer by probing it separately when it has been idle while requests or streams are in flight.
+ * A frozen or disconnected peer leaves its connections open, so callers would otherwise wait until their
+ * deadline, or forever.
  */
 import { type Clock, sleep, type Timer } from '../../../lib/clock.ts';
 
 export interface PulseOptions {
   clock: Clock;
-  /** Rejects when the peer cannot be reached. The signal aborts when nobody waits for an answer any more. */
+  /**
+   * Probes the peer, and rejects if it is unreachable. The signal aborts when the result is no longer needed.
+   */
   ask: (signal: AbortSignal) => Promise<unknown>;
-  /** For the answer; a function is called for each question. */
+  /** The probe timeout. A function is evaluated for each probe. */
   timeoutMs: number | (() => number);
-  /** How long it may be quiet now before it is asked. */
+  /** Returns how long the peer may be idle before it is probed. */
   quietMs: () => number;
-  /** It does not live: gives up what is under way. */
+  /** Called when the peer fails a probe. It should abort the work in flight. */
   onSilent: () => void;
 }
 
-/** Sooner when it will have been quiet for long enough before. */
+/** The maximum interval between idle checks. A check runs earlier if the idle limit is reached sooner. */
 const checkEveryMs = 1_000;
-/** Time enough to read an answer that is there, on a machine that is busy. */
+/** The extra time allowed on a busy machine to read a response that has already arrived. */
 const lookMs = 1_000;
 
 export class Pulse {
@@ -72,7 +75,10 @@ export class Pulse {
     else if (this.#heardMs <= askedMs) onSilent();
   }
 
-  /** Who was held up itself, and comes late to its own deadline, first looks at what has arrived since. */
+  /**
+   * Waits for the probe timeout. If the timer fired late because this process was stalled, waits a little
+   * longer so that a pending response can be read.
+   */
   async #wait(signal: AbortSignal): Promise<void> {
     const { clock, timeoutMs: timeout } = this.#options;
     const timeoutMs = typeof timeout === 'number' ? timeout : timeout();

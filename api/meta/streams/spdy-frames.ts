@@ -1,10 +1,10 @@
 /**
- * SPDY/3.1's frames as bytes, both ways. Pure; what it reads comes from strangers.
+ * Encodes and decodes SPDY/3.1 frames. Does no I/O, and treats its input as untrusted.
  *
- *   control  1 | version 15 | type 16      data  0 | stream 31
- *            flags 8 | length 24                 flags 8 | length 24
+ *   control   1 | version 15 | type 16        data   0 | stream 31
+ *             flags 8 | length 24                    flags 8 | length 24
  *
- * Invariant: no more than one control frame's bytes wait for their rest; data is given as it comes.
+ * Invariant: at most one incomplete control frame is buffered; data is passed on as it arrives.
  */
 import { ApiError } from '../api-error.ts';
 
@@ -12,13 +12,13 @@ export type SpdyFrame =
   | { type: 'syn-stream'; streamId: number; fin: boolean; headerBlock: Buffer }
   | { type: 'syn-reply'; streamId: number }
   | { type: 'headers'; streamId: number; fin: boolean; headerBlock: Buffer }
-  /** A frame of data may come in several of these; only the last one says `fin`. */
+  /** One data frame may be delivered in several pieces. Only the last has `fin` set. */
   | { type: 'data'; streamId: number; fin: boolean; data: Buffer }
   | { type: 'rst-stream'; streamId: number }
   | { type: 'settings'; initialWindowBytes: number | undefined }
   | { type: 'ping'; id: number }
   | { type: 'goaway' }
-  /** Stream 0: the whole connection. */
+  /** A `streamId` of 0 refers to the whole connection. */
   | { type: 'window-update'; streamId: number; bytes: number };
 
 const frameType = {
@@ -58,13 +58,16 @@ interface FrameHead {
   bytes: number;
 }
 
-/** Cuts bytes, as they come, into frames. */
+/** Splits an incoming byte stream into SPDY frames. */
 export class SpdyFrames {
   #rest: Buffer = Buffer.alloc(0);
-  /** A data frame whose bytes are not all here yet. */
+  /** The data frame that has been only partly received. */
   #data: { streamId: number; fin: boolean; leftBytes: number } | undefined;
 
-  /** Throws ApiError BadRequest for what is no SPDY/3 of ours; nothing may be read after that. */
+  /**
+   * Yields the frames that the chunk completes. Throws ApiError BadRequest on invalid or unsupported input,
+   * after which the parser is unusable.
+   */
   *push(chunk: Buffer): Generator<SpdyFrame> {
     this.#rest = this.#rest.length > 0 ? Buffer.concat([this.#rest, chunk]) : chunk;
     for (let frame = this.#next(); frame !== 'more'; frame = this.#next()) if (frame) yield frame;
@@ -101,16 +104,16 @@ function decodeHead(bytes: Buffer): FrameHead {
   const control = first > maxStreamId;
   const head = { control, flags: bytes.readUInt8(4), bytes: bytes.readUIntBE(5, 3) };
   if (!control) return { ...head, number: first };
-  if (((first >>> 16) & 0x7fff) !== version) throw broken('it is not version 3');
-  if (head.bytes > maxControlBytes) throw broken(`a control frame has ${head.bytes} bytes`);
+  if (((first >>> 16) & 0x7fff) !== version) throw broken('the protocol version is not 3');
+  if (head.bytes > maxControlBytes) throw broken(`a control frame of ${head.bytes} bytes is too large`);
   return { ...head, number: first & 0xffff };
 }
 
-/** Undefined for a frame that may be ignored. */
+/** Decodes a control frame. Returns undefined for a frame type that can be ignored. */
 function decodeControl(head: FrameHead, payload: Buffer): SpdyFrame | undefined {
   switch (head.number) {
     case frameType.synStream:
-      // Stream, associated stream, priority and slot; then the headers.
+      // The headers follow the stream ID, associated stream ID, priority and slot.
       need(payload, 10);
       return {
         type: 'syn-stream',
@@ -147,7 +150,7 @@ function decodeControl(head: FrameHead, payload: Buffer): SpdyFrame | undefined 
   }
 }
 
-/** Entries of flags and id, then the value. */
+/** Returns the initial window size from a SETTINGS frame, whose entries consist of flags, ID and value. */
 function initialWindowOf(payload: Buffer): number | undefined {
   need(payload, 4);
   const count = payload.readUInt32BE(0);
@@ -176,13 +179,13 @@ export function broken(why: string): ApiError {
   return new ApiError('BadRequest', `the SPDY connection is broken: ${why}`);
 }
 
-/** `headerBlock` comes compressed. */
+/** Encodes a SYN_STREAM frame. `headerBlock` must already be compressed. */
 export function encodeSynStream(streamId: number, headerBlock: Buffer): Buffer {
-  // No stream it belongs to, no priority, no slot.
+  // The associated stream, priority and slot are all zero.
   return control(frameType.synStream, Buffer.concat([numbers(streamId, 0), Buffer.alloc(2), headerBlock]));
 }
 
-/** `headerBlock` comes compressed. */
+/** Encodes a SYN_REPLY frame. `headerBlock` must already be compressed. */
 export function encodeSynReply(streamId: number, headerBlock: Buffer): Buffer {
   return control(frameType.synReply, Buffer.concat([numbers(streamId), headerBlock]));
 }

@@ -1,14 +1,14 @@
 /**
- * Header blocks of SPDY/3 as a compressor would make them, by hand, for one connection and direction: each is one
- * stored piece, and the empty one that ends a flush (Go's reader waits for it); before the first stands zlib's own
- * header.
+ * Writes SPDY/3 header blocks in zlib format without compressing them, for one direction of one connection.
+ * Each block is a stored deflate block followed by the empty block that ends a flush, which Go's reader waits
+ * for. The zlib header precedes the first block.
  *
- *   count 32 ( length 32 name  length 32 value ) × count
+ *   count 32  ( length 32  name  length 32  value ) × count
  */
 export class SpdyHeaderWriter {
   #isFirst = true;
 
-  /** Names in lower case. */
+  /** Encodes one header block. Header names must be lower case. */
   block(headers: Record<string, string>): Buffer {
     const entries = Object.entries(headers);
     const texts = entries.flat().map((text) => Buffer.concat([number(text.length), Buffer.from(text)]));

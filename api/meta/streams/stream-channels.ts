@@ -1,34 +1,43 @@
 /**
- * The bytes of a stream to a running task (Kubernetes' `v5.channel.k8s.io`): binary WebSocket messages
- * whose first byte says the channel. CLI, API server and node agent all speak it; the API server passes
- * frames on unread. Pure.
+ * The wire format of streams to a running task (Kubernetes' `v5.channel.k8s.io`): binary WebSocket messages
+ * whose first byte is the channel number. The CLI, API server and node agent all use it; the API server
+ * forwards frames without parsing them. Pure functions.
  */
 
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { ApiError } from '../api-error.ts';
 
-/** Best first. v4 has no `close`: with it, standard input ends only with the stream. */
+/**
+ * The supported protocols, most preferred first. v4 has no `close` channel, so stdin can only be closed by
+ * ending the stream.
+ */
 export const streamProtocols = ['v5.channel.k8s.io', 'v4.channel.k8s.io'] as const;
 
 export const channel = {
   stdin: 0,
   stdout: 1,
   stderr: 2,
-  /** How it ended: a Status as JSON, the last frame of a stream. */
+  /** The last frame of a stream: the exit status, as a JSON Status. */
   status: 3,
   resize: 4,
-  /** Payload: the channel whose sender has nothing more to say. */
+  /** Closes the sending side of the channel whose number is the payload. */
   close: 255,
 } as const;
 
-/** The channels of a forwarded port; each side's first frame on each carries the port, two bytes, low first. */
+/**
+ * The channels of a forwarded port. Each side's first frame on each channel carries the port number as two
+ * little-endian bytes.
+ */
 export const portChannel = { data: 0, error: 1 } as const;
 
-/** Of one message. Senders cut at a fraction of it. */
+/** The maximum size of a message. Senders split data into much smaller chunks. */
 export const maxFrameBytes = 1024 * 1024;
 export const chunkBytes = 64 * 1024;
 
-/** What both ends open their WebSockets with. Who ends a stream waits for its reader: the package's own patience is over in 30 s. */
+/**
+ * The WebSocket options for both ends. The library's 30-second close timeout is lifted so that a sender waits
+ * for a slow reader when it closes a stream.
+ */
 export const socketOptions = {
   maxPayload: maxFrameBytes,
   perMessageDeflate: false,
@@ -47,11 +56,15 @@ export function encodeFrame(number: number, payload: Uint8Array): Buffer {
   return frame;
 }
 
-/** Throws ApiError BadRequest for what is no frame: text, or nothing at all. */
+/**
+ * Splits a WebSocket message into channel and payload. Throws ApiError BadRequest for a text or empty
+ * message.
+ */
 export function decodeFrame(message: Buffer, isBinary: boolean): Frame {
-  if (!isBinary) throw new ApiError('BadRequest', 'a stream takes binary messages only');
+  if (!isBinary) throw new ApiError('BadRequest', 'streams accept only binary messages');
   const number = message[0];
-  if (number === undefined) throw new ApiError('BadRequest', 'an empty message names no channel');
+  if (number === undefined)
+    throw new ApiError('BadRequest', 'received an empty message, which has no channel number');
   return { channel: number, payload: message.subarray(1) };
 }
 
@@ -61,11 +74,11 @@ export function closeFrame(number: number): Buffer {
 
 const maxCells = 10_000;
 
-/** `{"Width":80,"Height":24}`. Throws ApiError BadRequest for anything else. */
+/** Parses a terminal size such as `{"Width":80,"Height":24}`. Throws ApiError BadRequest if it is invalid. */
 export function decodeSize(payload: Buffer): TerminalSize {
   const { Width: columns, Height: rows } = parsed(payload) as { Width?: unknown; Height?: unknown };
   if (isCells(columns) && isCells(rows)) return { columns, rows };
-  throw new ApiError('BadRequest', 'a terminal size is {"Width":<columns>,"Height":<rows>}');
+  throw new ApiError('BadRequest', 'invalid terminal size: expected {"Width":<columns>,"Height":<rows>}');
 }
 
 export function encodeSize({ columns, rows }: TerminalSize): Buffer {
@@ -76,7 +89,7 @@ function isCells(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= maxCells;
 }
 
-/** How a command ended; a `v1.Status` as far as clients read it. */
+/** The exit status of a command: the fields of `v1.Status` that clients read. */
 export interface ExitStatus {
   metadata: Record<string, never>;
   status: 'Success' | 'Failure';
@@ -85,7 +98,7 @@ export interface ExitStatus {
   details?: { causes: { reason: string; message: string }[] };
 }
 
-/** `why` replaces the sentence about the exit code. */
+/** Builds the status for an exit code. `why` overrides the default failure message. */
 export function exitStatus(exitCode: number, why?: string): ExitStatus {
   if (exitCode === 0) return { metadata: {}, status: 'Success' };
   return {
@@ -97,14 +110,17 @@ export function exitStatus(exitCode: number, why?: string): ExitStatus {
   };
 }
 
-/** The exit code in a final status; throws the ApiError it says instead when the command did not run. */
+/**
+ * Returns the exit code from a stream's final status. Throws the ApiError in the status if the command did
+ * not run.
+ */
 export function exitCodeOf(payload: Buffer): number {
   const status = parsed(payload) as Partial<ExitStatus>;
   if (status.status === 'Success') return 0;
   const causes = Array.isArray(status.details?.causes) ? status.details.causes : [];
   const code = Number(causes.find((cause) => cause?.reason === 'ExitCode')?.message);
   if (status.reason === 'NonZeroExitCode' && Number.isInteger(code)) return code;
-  const { reason = 'InternalError', message = 'the stream ended without saying how' } = status;
+  const { reason = 'InternalError', message = 'the stream ended without an exit status' } = status;
   throw ApiError.fromStatus({ reason: String(reason), message: String(message) }, 500);
 }
 
@@ -113,7 +129,7 @@ function parsed(payload: Buffer): object {
     const value: unknown = JSON.parse(payload.toString());
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Said below.
+    // Fall through to the error below.
   }
-  throw new ApiError('BadRequest', 'a frame that must be a JSON object is none');
+  throw new ApiError('BadRequest', 'the frame payload is not a JSON object');
 }

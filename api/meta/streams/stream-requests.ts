@@ -1,11 +1,11 @@
 /**
- * What a request for a stream asks for, read the same way by the API server and the node agent, and the
- * answer to one that is refused. Pure.
+ * Parses exec, attach and port-forward requests, and formats the response that rejects one. Shared by the API
+ * server and the node agent. Pure functions.
  */
 import { ApiError } from '../api-error.ts';
 import { flagOf } from '../query-values.ts';
 
-/** Which standard streams are wanted. */
+/** The standard streams that the client requests. */
 export interface AttachRequest {
   stdin: boolean;
   stdout: boolean;
@@ -19,26 +19,29 @@ export interface ExecRequest extends AttachRequest {
 
 const maxWords = 1000;
 
-/** Throws ApiError BadRequest. */
+/** Parses the query of an exec request. Throws ApiError BadRequest if it is invalid. */
 export function execRequestOf(query: URLSearchParams): ExecRequest {
   const command = query.getAll('command');
   if (command.length === 0 || command[0] === '')
-    throw new ApiError('BadRequest', 'say what to run: the parameter command is missing');
+    throw new ApiError('BadRequest', 'the parameter command is missing; specify the command to run');
   if (command.length > maxWords)
-    throw new ApiError('BadRequest', `a command may have ${maxWords} words, this one has ${command.length}`);
+    throw new ApiError(
+      'BadRequest',
+      `a command may have at most ${maxWords} arguments, but this one has ${command.length}`,
+    );
   if (command.some((word) => word.includes('\0')))
     throw new ApiError('BadRequest', 'a command may not contain NUL');
   return { command, ...attachRequestOf(query) };
 }
 
-/** Output is wanted unless refused, input only when asked for. */
+/** Parses the stream flags. stdout and stderr default to true; stdin and tty default to false. */
 export function attachRequestOf(query: URLSearchParams): AttachRequest {
   const tty = flagOf(query, 'tty');
   return {
     tty,
     stdin: flagOf(query, 'stdin'),
     stdout: flagOf(query, 'stdout', true),
-    // A terminal has one output.
+    // A terminal merges stderr into stdout.
     stderr: flagOf(query, 'stderr', true) && !tty,
   };
 }
@@ -55,7 +58,10 @@ export function attachQuery({ stdin, stdout, stderr, tty }: AttachRequest): URLS
 
 const maxPorts = 16;
 
-/** The ports of a port-forward, `ports=80,443` or one by one; `ports` is Kubernetes' name for it. Throws ApiError BadRequest. */
+/**
+ * Parses the ports of a port-forward request, given as `ports=80,443` (the Kubernetes name) or as repeated
+ * parameters. Throws ApiError BadRequest if they are invalid.
+ */
 export function portsOf(query: URLSearchParams): number[] {
   const texts = [...query.getAll('ports'), ...query.getAll('port')].flatMap((text) => text.split(','));
   const ports = texts.map((text) => (/^\d{1,5}$/.test(text) ? Number(text) : 0));
@@ -63,14 +69,15 @@ export function portsOf(query: URLSearchParams): number[] {
   if (isRight && ports.length > 0 && ports.length <= maxPorts) return ports;
   throw new ApiError(
     'BadRequest',
-    `name ports between 1 and 65535 (parameter ports), at most ${maxPorts} of them`,
+    `the parameter ports must list at most ${maxPorts} ports, each between 1 and 65535`,
   );
 }
 
-/** The same where there can be but one. */
+/** Parses the port of a port-forward request that allows only one. */
 export function portOf(query: URLSearchParams): number {
   const [port = 0, ...others] = portsOf(query);
-  if (others.length > 0) throw new ApiError('BadRequest', 'name one port (parameter ports)');
+  if (others.length > 0)
+    throw new ApiError('BadRequest', 'the parameter ports must specify exactly one port');
   return port;
 }
 
@@ -86,7 +93,7 @@ export function agreedProtocol<T extends string>(
   throw new ApiError('BadRequest', `${header} must offer one of: ${supported.join(', ')}`);
 }
 
-/** A whole HTTP answer for a socket that will not be upgraded: it says why, and that the connection ends. */
+/** Returns the raw HTTP response that rejects an upgrade request with the error and closes the connection. */
 export function refusalText(error: ApiError): string {
   const body = JSON.stringify(error.toStatus());
   return [

@@ -47,7 +47,7 @@ describe('a field selector', () => {
   test('on a field nobody indexes names those that are', () => {
     const { message } = reasonOf(() => parseFieldSelector('spec.x=1', supported));
     expect(message).toBe(
-      'field label not supported: "spec.x"; supported are metadata.name, spec.nodeName, status.phase, spec.url',
+      'field label not supported: "spec.x"; supported fields are metadata.name, spec.nodeName, status.phase, spec.url',
     );
   });
 });

@@ -34,13 +34,13 @@ describe('a join token', () => {
 
   it.each([
     ['', 'is empty'],
-    ['abcdef.0123456789abcdef', 'ends before its third part'],
-    ['abcdef.0123456789abcdef.kurz', 'is cut off: 39 letters are missing'],
+    ['abcdef.0123456789abcdef', 'lacks its third part'],
+    ['abcdef.0123456789abcdef.kurz', 'is truncated: 39 characters are missing'],
     ['0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'is its beginning missing?'],
-    ['K10deadbeef::server:secret', 'a token of k3s'],
-    ['SWMTKN-1-secret', 'a token of Docker Swarm'],
-    ['eyJhbGciOi.secret.secret', 'a token of an account'],
-    ['ABCDEF.0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'is no join token'],
+    ['K10deadbeef::server:secret', 'a k3s token'],
+    ['SWMTKN-1-secret', 'a Docker Swarm token'],
+    ['eyJhbGciOi.secret.secret', 'an account token'],
+    ['ABCDEF.0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'invalid join token'],
   ])('%j is refused: %s', (given, message) => {
     expect(() => readJoinToken(given)).toThrow(expect.objectContaining({ reason: 'BadRequest' }));
     expect(() => readJoinToken(given)).toThrow(message);
