@@ -49,6 +49,6 @@ test('says what is missing', async () => {
   expect(code).not.toBe(0);
   expect(err).toContain('gantry why connection CLIENT SERVER [PORT]');
   expect((await line.gantry('why connection db web')).err).toContain('web declares no ports');
-  expect((await line.gantry('why connection web db 0')).err).toContain('"0" is no port');
+  expect((await line.gantry('why connection web db 0')).err).toContain('"0" is not a valid port');
   expect((await line.gantry('why connection web nobody')).err).toContain('nobody');
 });

@@ -87,7 +87,7 @@ describe('what-if on a cluster of three nodes', () => {
     expect(all.exitCode).toBe(2);
     expect(all.stdout).toContain('0 of 3 tasks would be rescheduled, 3 would stay pending');
     expect((await cluster.gantry(['plan', 'lose', 'zone=nowhere'])).stderr).toContain(
-      'no node has zone=nowhere',
+      'no node has the label zone=nowhere',
     );
     expect((await cluster.succeed('why', 'web-0-0')).stdout).toMatch(/NODE +SCORE +JobSpreading×2/);
   });

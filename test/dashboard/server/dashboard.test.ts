@@ -169,7 +169,7 @@ test('it says why a task waits', async () => {
   };
   await plane.client.create(Lease, { metadata: masterLease, spec });
   expect(await why('launched')).toMatchObject({
-    message: 'it would fit on n1 now, but its scheduler (frameworks) has not come to it yet',
+    message: 'it would fit on n1 now, but its scheduler (frameworks) has not processed it yet',
   });
   await createTask('lowly', '8', { priorityClassName: 'best-effort' });
   const bind = { namespace: 'default', name: 'lowly', node: 'n1' };

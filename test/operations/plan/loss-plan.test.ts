@@ -62,7 +62,7 @@ it('a planned drain names the PodDisruptionBudgets that would hold it up', async
     status: { ...budget.status, disruptionsAllowed: 1 },
   });
   expect(await planned('drain')).toContain(
-    'poddisruptionbudget/db has 2 tasks there, and 1 may go at a time',
+    'poddisruptionbudget/db has 2 tasks there, and allows evicting 1 at a time',
   );
   expect(await planned('lose')).not.toContain('poddisruptionbudget');
 });

@@ -118,6 +118,6 @@ it('with --failures machines of pools die, and no other node', async () => {
 
 it('a cluster with a real node gets nothing', async () => {
   await cell.cluster.client.create(Node, { metadata: { name: 'n1' } });
-  await expect(replay('0,1,1Gi,60,1\n')).rejects.toThrow(/simulated nodes alone/);
+  await expect(replay('0,1,1Gi,60,1\n')).rejects.toThrow(/only simulated nodes/);
   expect((await cell.cluster.client.list(Task)).items).toEqual([]);
 });

@@ -40,7 +40,7 @@ const why = (standIns: Task[], seconds = 1): string | undefined =>
   );
 
 test('a task that leaves says why, and where to', () => {
-  const because = 'is to leave n2, because node n2 is drained';
+  const because = 'is being moved off n2, because node n2 is drained';
   expect(why([])).toBe(`${because}; it has no replacement yet`);
   const pending = taskOf('web-0-1', {
     status: { phase: 'Pending', pending: { message: 'no node has 4 cpu' } },
