@@ -152,7 +152,9 @@ describe('a task that may run at most once', () => {
     await removeNodeRoutes();
     await removeSourceTable();
     expect(second.exitCode).toBe(1);
-    expect(second.stderr).toMatch(/^node n\d has an agent already, at [\d.]+:\d+: give this machine a name/);
+    expect(second.stderr).toMatch(
+      /^node n\d already has an agent at [\d.]+:\d+; give this machine its own node name/,
+    );
     expect(copies('once')).toEqual(before);
   });
 });

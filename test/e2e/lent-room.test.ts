@@ -32,7 +32,9 @@ it('runs beside a service that has reserved the node, makes way when that wants 
     return task.status.phase === 'Failed' ? task : undefined;
   });
   expect(ended.status.reason).toBe('RoomReclaimed');
-  expect((await cluster.gantry(['why', metadata.name])).stdout).toContain('they want it back');
+  expect((await cluster.gantry(['why', metadata.name])).stdout).toContain(
+    'the tasks that reserved it now need',
+  );
   expect((await taskOf('busy-shop-0-0')).status.containerStatuses?.[0]?.restartCount).toBe(0);
   // What so young a service has used for twenty seconds is not lent again for a quarter of an hour.
   await cluster.succeed('delete', 'job/busy-shop');

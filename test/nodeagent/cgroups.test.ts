@@ -67,7 +67,7 @@ describe('control groups, version 1', () => {
     const outcome = killing.catch((error: Error) => error.message);
     await vi.waitFor(async () => {
       await clock.advance(5000);
-      expect(await Promise.race([outcome, undefined])).toBe(`processes ${noProcess} cannot be killed`);
+      expect(await Promise.race([outcome, undefined])).toBe(`failed to kill processes ${noProcess}`);
     }, patience);
   });
 

@@ -12,13 +12,13 @@ describe.each([
 ])('$name', ({ attempt, run }) => {
   it('kills a frozen tool at the timeout', async () => {
     const outcome = await attempt('sh', ['-c', 'kill -STOP $$'], { timeoutMs: 100 });
-    expect(outcome).toMatchObject({ exitCode: undefined, stderr: 'ended after 100 ms' });
+    expect(outcome).toMatchObject({ exitCode: undefined, stderr: 'timed out after 100 ms' });
   });
 
   it("does not wait for the tool's children after the timeout", async () => {
     const script = '(while echo x; do sleep 0.1; done) 2>/dev/null & wait';
     const outcome = await attempt('sh', ['-c', script], { timeoutMs: 300 });
-    expect(outcome).toMatchObject({ exitCode: undefined, stderr: 'ended after 300 ms' });
+    expect(outcome).toMatchObject({ exitCode: undefined, stderr: 'timed out after 300 ms' });
   });
 
   it('stops the tool when the signal aborts', async () => {

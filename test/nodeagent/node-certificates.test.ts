@@ -42,7 +42,7 @@ current-context: prod`;
 afterAll(() => rmSync(directory, { recursive: true }));
 
 it('a file that was not copied is named', async () => {
-  await expect(ServingCertificate.open('/no/such')).rejects.toThrow('/no/such/ca.crt is not there');
+  await expect(ServingCertificate.open('/no/such')).rejects.toThrow('/no/such/ca.crt does not exist');
   expect(() => loadConfigFile('/no/such.kubeconfig')).toThrow('/no/such.kubeconfig is not there');
 });
 

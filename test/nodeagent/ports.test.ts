@@ -26,5 +26,5 @@ test('a port that another process has is refused on its address and on all, not 
 });
 
 test('an address the node does not have is named', async () => {
-  expect(await refusal('192.0.2.7')).toBe('node n1 has no address 192.0.2.7');
+  expect(await refusal('192.0.2.7')).toBe('hostIP 192.0.2.7 is not an address of node n1');
 });

@@ -80,7 +80,7 @@ test('a lent task ends for want of cpu only after minutes with next to none', ()
   expect(starvingSince(cpu(9000, 100), since)).toBe(1000);
   expect(returnCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
   expect(returnCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
-    'next to none for it (100m now)',
+    'almost none was available for 5 minutes (100m now)',
   );
   expect(returnCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
 });
