@@ -69,7 +69,7 @@ it('a volume that is gone is waited for, until somebody says that it may be empt
   await restart(() => rmSync(join(cluster.directory, 'nodes/n1/persistent'), { recursive: true }));
   const why = await eventually('its task waits, and says what for', async () => {
     const { message = '' } = (await container())?.state.waiting ?? {};
-    return message.includes('of claim "data" is not on node n1 any more') && message;
+    return message.includes('of claim "data" is missing from node n1') && message;
   });
   const [, command = ''] = /'gantry (annotate pv .*)'/.exec(why) ?? [];
   await cluster.succeed(...command.split(' '));

@@ -46,7 +46,7 @@ describe('the directory of a claim', () => {
     await open();
     rmSync(path, { recursive: true });
     await expect(open()).rejects.toThrow(
-      /^volume pvc-1 of claim "data" is not on node n1 any more.*gantry annotate pv pvc-1 gantry.dev\/has-data-/,
+      /^the data of volume pvc-1 of claim "data" is missing from node n1.*gantry annotate pv pvc-1 gantry.dev\/has-data-/,
     );
     expect(existsSync(path)).toBe(false);
   });
@@ -58,7 +58,7 @@ describe('the directory of a claim', () => {
     await client.patch(PersistentVolume, { name: 'pvc-1' }, { type: 'merge', body });
     expect(await open()).toBe(path);
     rmSync(path, { recursive: true });
-    await expect(open()).rejects.toThrow('not on node n1 any more');
+    await expect(open()).rejects.toThrow('is missing from node n1');
   });
 
   it('is mounted without the API server when it is there, and not made without it', async () => {

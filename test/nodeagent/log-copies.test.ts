@@ -64,7 +64,7 @@ it('are read by time, by number of lines, by words, and with times', async () =>
   expect(await node.read({ sinceMs: firstMs + 13_000 })).toEqual(node.written.slice(13));
   expect(await node.read({ grep: Buffer.from('7') })).toEqual(['line 7', 'line 17']);
   expect(await node.read({ timestamps: true, tailLines: 1 })).toEqual(['2030-01-01T00:00:19.000Z line 19']);
-  await expect(node.read({}, true)).rejects.toThrow('no copy');
+  await expect(node.read({}, true)).rejects.toThrow('no archived log');
 });
 
 it('go on behind the last line that was copied when the file with it is gone', async () => {

@@ -109,7 +109,7 @@ describe('ConfigSource', () => {
   it('does not wait for ever', async () => {
     const clock = new VirtualClock();
     const answer = new ConfigSource({ get: () => new Promise(() => {}) }, clock).read('secret', key);
-    const refused = expect(answer).rejects.toThrow(/did not answer/);
+    const refused = expect(answer).rejects.toThrow(/did not respond/);
     await clock.advance(6000);
     await refused;
   });

@@ -62,8 +62,8 @@ describe('openBelow', () => {
   });
 
   it('names the link, not where the agent met it', async () => {
-    await expect(open('link/secret')).rejects.toThrow(/^"link" is no .* symbolic links are not followed$/);
-    await expect(open('inner/passwd')).rejects.toThrow(/^"passwd" is no /);
+    await expect(open('link/secret')).rejects.toThrow(/^"link" is not a .* symbolic links are not followed$/);
+    await expect(open('inner/passwd')).rejects.toThrow(/^"passwd" is not a /);
   });
 
   it('finds what is no file without opening it: a device might do something', async () => {
@@ -123,17 +123,17 @@ describe('the allow-list of host paths', () => {
   it('allows what is below an entry, to be read, or written where that is said', async () => {
     expect(await allow('volume/inner', true, ['volume', false])).toBe(join(root, 'volume/inner'));
     expect(await allow('volume', false, ['volume', true])).toBe(join(root, 'volume'));
-    await expect(allow('volume', false, ['volume', false])).rejects.toThrow(/only be read/);
+    await expect(allow('volume', false, ['volume', false])).rejects.toThrow(/allowed only read-only/);
   });
 
   it('goes by the most exact entry', async () => {
     await expect(allow('volume/inner', false, ['', true], ['volume/inner', false])).rejects.toThrow(
-      /only be read/,
+      /allowed only read-only/,
     );
   });
 
   it.each(['outside', 'volume/link', 'volume/nothing', 'volume-too'])('refuses %s', async (path) => {
-    await expect(allow(path, true, ['volume', true])).rejects.toThrow(/not there or not allowed/);
+    await expect(allow(path, true, ['volume', true])).rejects.toThrow(/does not exist or is not allowed/);
   });
 
   it('allows nothing when it is empty', async () => {
@@ -153,7 +153,9 @@ describe('the allow-list of host paths', () => {
     expect((await opened('volume/a/b/f', 'FileOrCreate')).size).toBe(0);
     await writeFile(join(root, 'volume/a/b/f'), 'kept');
     expect((await opened('volume/a/b/f', 'FileOrCreate')).size).toBe(4);
-    await expect(opened('volume/c', 'DirectoryOrCreate', { writable: false })).rejects.toThrow(/not there/);
+    await expect(opened('volume/c', 'DirectoryOrCreate', { writable: false })).rejects.toThrow(
+      /does not exist/,
+    );
     await expect(opened('outside/c', 'DirectoryOrCreate')).rejects.toThrow(/not allowed/);
     await expect(opened('volume/link/c', 'DirectoryOrCreate')).rejects.toThrow(/not allowed/);
   });
@@ -163,8 +165,8 @@ describe('the allow-list of host paths', () => {
     await once(server, 'listening');
     expect((await opened('volume/socket', 'Socket')).isSocket()).toBe(true);
     server.close();
-    await expect(opened('volume/inner', 'Socket')).rejects.toThrow(/volume\/inner is no Socket$/);
-    await expect(opened('volume/inner', 'FileOrCreate')).rejects.toThrow(/is no File$/);
+    await expect(opened('volume/inner', 'Socket')).rejects.toThrow(/volume\/inner is not a Socket$/);
+    await expect(opened('volume/inner', 'FileOrCreate')).rejects.toThrow(/is not a File$/);
     const device = await openHostPath({ path: '/dev/null', type: 'CharDevice', readOnly: true }, [
       { path: '/dev', writable: false },
     ]);

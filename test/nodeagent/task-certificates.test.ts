@@ -80,6 +80,6 @@ it('are refused to other nodes, and by signers that nobody is', async () => {
     clearInterval(ticking);
   }
   expect(() => other.credential(record(), { ...wish, signerName: 'example.com/x' })).toThrow(
-    'nobody signs for tasks',
+    'unsupported podCertificate signerName',
   );
 });

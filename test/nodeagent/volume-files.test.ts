@@ -121,7 +121,9 @@ describe('a projected volume', () => {
     await expect(files(projected({ configMap: { name: 'gone' } }))).rejects.toThrow('not found');
     expect(await files(projected({ configMap: { name: 'gone', optional: true } }))).toEqual({});
     const bundle = { signerName: 'example.com/x', path: 'ca.crt' };
-    await expect(files(projected({ clusterTrustBundle: bundle }))).rejects.toThrow('nobody knows a signer');
+    await expect(files(projected({ clusterTrustBundle: bundle }))).rejects.toThrow(
+      'unknown clusterTrustBundle signerName',
+    );
     expect(await files(projected({ clusterTrustBundle: { ...bundle, optional: true } }))).toEqual({});
   });
 

@@ -209,7 +209,7 @@ describe('images on a node', () => {
       const layer = Buffer.concat([encodeHeader(header), Buffer.alloc(1024)]);
       const layout = writeLayout(join(directory, `bad-${header.type}`), layer);
       await expect(loadImage(store, layout, { name: 'bad' })).rejects.toThrow(
-        /is a device|leads out of the image/,
+        /is a device|path outside the image root/,
       );
     }
     expect(await listImages(store)).toEqual([]);

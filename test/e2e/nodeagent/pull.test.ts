@@ -283,7 +283,7 @@ describe('an image on the node', () => {
     await ready(puller);
     expect(await outcome(puller, { logins: none, policy: 'Never' })).toMatchObject({
       reason: 'ErrImageNeverPull',
-      message: expect.stringContaining('no login'),
+      message: expect.stringContaining('has no credentials'),
     });
     expect(await outcome(puller, { owner: 'other/main', logins: none })).toMatchObject({
       reason: 'ErrImagePull',

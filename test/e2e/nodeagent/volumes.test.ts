@@ -190,7 +190,7 @@ describe('volumes', () => {
 
   it.each([
     ['elsewhere', '', true, /not allowed/],
-    ['to be written', 'shared', false, /only be read/],
+    ['to be written', 'shared', false, /allowed only read-only/],
     ['behind a link', 'shared/link', true, /not allowed/],
   ])('of the node %s are refused', async (_what, path, readOnly, message) => {
     const { name: _name, ...main } = container('main', 'true', [mount('h', '/h', { readOnly })]);

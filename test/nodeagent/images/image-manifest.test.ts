@@ -7,5 +7,5 @@ it('an image whose configuration is too large to be read is refused', () => {
     return Buffer.from(JSON.stringify({ config, layers: [] }));
   };
   expect(parseManifest(manifestWith(1000)).config.size).toBe(1000);
-  expect(() => parseManifest(manifestWith(2 ** 30))).toThrow(/configuration has 1073741824 bytes/);
+  expect(() => parseManifest(manifestWith(2 ** 30))).toThrow(/configuration is too large \(1073741824 bytes/);
 });

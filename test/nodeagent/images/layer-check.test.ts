@@ -47,8 +47,12 @@ describe('a layer', () => {
   });
 
   it.each([
-    ['a path that leads out', { path: 'a/../../etc/passwd' }, /leads out of the image/],
-    ['a hard link that leads out', { type: '1', linkPath: '../../etc/shadow' }, /to \.\.\/\.\.\/etc\/shadow/],
+    ['a path that leads out', { path: 'a/../../etc/passwd' }, /is a path outside the image root/],
+    [
+      'a hard link that leads out',
+      { type: '1', linkPath: '../../etc/shadow' },
+      /outside the image root: \.\.\/\.\.\/etc\/shadow/,
+    ],
     ['a block device', { path: 'disk', type: '4' }, /"disk" is a device/],
     ['a character device', { path: 'mem', type: '3' }, /"mem" is a device/],
     ['a sparse file', { type: 'S' }, /sparse file/],
