@@ -181,7 +181,9 @@ it('objects can be read as they were, those that are gone included', async () =>
   // It was too large to be kept: what it is next says more than nothing.
   expect((await server.get(`${configMaps}/large?at=${yesterday}`)).body.data.text).toBe('two');
   expect((await server.get(`${configMaps}/new?at=${yesterday}`)).status).toBe(404);
-  expect((await server.get(`${tasks}?at=${yesterday}`)).body.message).toContain('for minutes alone');
+  expect((await server.get(`${tasks}?at=${yesterday}`)).body.message).toContain(
+    'no long-term history is recorded',
+  );
 });
 
 it('knows the node of what events tell, and of a task only those containers that have run', async () => {

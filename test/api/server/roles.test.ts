@@ -214,7 +214,9 @@ describe('who may give roles', () => {
     });
     await lead.create(RoleBinding, binding('edit'));
     await expect(lead.create(RoleBinding, binding('cluster-admin'))).rejects.toMatchObject(forbidden);
-    await expect(lead.create(RoleBinding, binding('nowhere'))).rejects.toThrow(/there is no ClusterRole/);
+    await expect(lead.create(RoleBinding, binding('nowhere'))).rejects.toThrow(
+      /ClusterRole "nowhere" not found/,
+    );
     await expect(lead.list(RoleBinding, { namespace: 'b' })).rejects.toMatchObject(forbidden);
   });
 
@@ -264,7 +266,7 @@ describe('who may give roles', () => {
     const thousand = Array.from({ length: 1000 }, (_, at) => `x${at}`);
     const rules = [{ verbs: ['get'], apiGroups: thousand, resources: thousand, resourceNames: thousand }];
     await expect(busy.create(Role, { metadata: { namespace: 'a', name: 'huge' }, rules })).rejects.toThrow(
-      /more than 10000 single things/,
+      /more than 10000 individual permissions/,
     );
   });
 

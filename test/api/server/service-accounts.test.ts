@@ -206,7 +206,7 @@ describe('a token', () => {
 
     const early = await server.post(secrets, secretOf('early', 'later'));
     expect(early.body).not.toHaveProperty('data');
-    expect(String(early.headers['warning'])).toContain('service account \\"later\\" is not there');
+    expect(String(early.headers['warning'])).toContain('service account \\"later\\" does not exist');
     await server.post(accounts, { metadata: { name: 'later' } });
     const again = await server.mergePatch(`${secrets}/early`, { metadata: { labels: { again: 'yes' } } });
     expect(again.body.data).toHaveProperty('token');

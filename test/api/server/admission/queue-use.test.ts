@@ -115,7 +115,7 @@ test('a task does not grow beyond what its queue counts for it', async () => {
   const resize = (cpu: string) =>
     dev.patch(Task, metadata, { type: 'merge', body: { spec: asking(cpu) } }, { subresource: 'resize' });
   expect((await resize('200m')).spec.containers[0]?.resources.requests).toEqual({ cpu: '200m' });
-  await expect(resize('4')).rejects.toThrow(/queue own counts cpu 200m for each task/);
+  await expect(resize('4')).rejects.toThrow(/queue own has admitted only cpu 200m for each task/);
   const toLarger = { type: 'merge' as const, body: { metadata: { labels: { 'gantry.dev/job': 'large' } } } };
   await expect(dev.patch(Task, metadata, toLarger)).rejects.toMatchObject({
     details: { causes: [{ field: 'metadata.labels[gantry.dev/job]' }] },
@@ -161,7 +161,9 @@ test('a Pod waits for the queue of its namespace, and only the controllers relea
   const release = { spec: { schedulingGates: null } };
   await expect(patch(dev, release)).rejects.toThrow(/the queue controller removes it/);
   for (const label of Object.keys(queued.metadata.labels))
-    await expect(patch(dev, { metadata: { labels: { [label]: null } } })).rejects.toThrow(/is set by Gantry/);
+    await expect(patch(dev, { metadata: { labels: { [label]: null } } })).rejects.toThrow(
+      /is managed by Gantry/,
+    );
   const released = await patch(cluster.clientAs(controllers), release);
   expect(released.spec.schedulingGates).toBeUndefined();
 
@@ -185,5 +187,5 @@ test('a task that claims to be of a job or a framework waits for the queue as we
   expect(spec.schedulingGates).toEqual([{ name: 'gantry.dev/queue' }]);
   await expect(
     dev.patch(Task, metadata, { type: 'merge', body: { spec: asking('200m') } }, { subresource: 'resize' }),
-  ).rejects.toThrow(/queue own counts cpu 100m for this task/);
+  ).rejects.toThrow(/queue own has admitted only cpu 100m for this task/);
 });

@@ -98,7 +98,9 @@ it('a value that was moved to another name does not open', async () => {
   });
   const stolen = await server.get(`${secrets}/mine`);
   expect(stolen.status).toBe(500);
-  expect(stolen.body.message).toMatch(/"default\/mine" cannot be read: it was changed in the store/);
+  expect(stolen.body.message).toMatch(
+    /"default\/mine" cannot be read: its encrypted value was modified in the store/,
+  );
 });
 
 it('Secrets of earlier versions open, and are encrypted when no earlier version comes back', async () => {

@@ -134,7 +134,7 @@ it('names the fields of a configuration that are wrong', async () => {
   expect(await userOf(issuers)).toBeDefined();
   issuers.replace([]);
   expect(await userOf(issuers)).toBeUndefined();
-  expect(() => issuerOfFlags({ ...usual, oidcIssuerUrl: 'https://a' })).toThrow('come together');
+  expect(() => issuerOfFlags({ ...usual, oidcIssuerUrl: 'https://a' })).toThrow('must be specified together');
 });
 
 it('answers others while the provider hangs, and goes on with the keys it knows', async () => {

@@ -158,7 +158,7 @@ describe('a webhook', () => {
     ['deep', `${called}cannot decode the response`],
     ['broken', `${called}an error on the server ("broken") has prevented the request from succeeding`],
     ['none', `${called}the server could not find the requested resource`],
-    ['moved', `${called}the server answered 302: redirects are not followed`],
+    ['moved', `${called}the server responded with HTTP status 302: redirects are not followed`],
     ['cut', `${called}Post "https://127.0.0.1:`],
   ])('that answers nonsense fails the request, or is passed over (%s)', async (path, message) => {
     await setUp('Mutating', 'c', webhook(path));
