@@ -43,7 +43,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 it('a file that was not copied is named', async () => {
   await expect(ServingCertificate.open('/no/such')).rejects.toThrow('/no/such/ca.crt does not exist');
-  expect(() => loadConfigFile('/no/such.kubeconfig')).toThrow('/no/such.kubeconfig is not there');
+  expect(() => loadConfigFile('/no/such.kubeconfig')).toThrow('/no/such.kubeconfig does not exist');
 });
 
 it("another node's certificate is refused in a line that names both", async () => {
