@@ -95,7 +95,7 @@ describe('the registries file', () => {
     [{ mirrors: { a: { rewrite: { '(': 'b' } } } }, 'mirrors[a].rewrite[(] must be'],
     [{ mirrors: { 'a b': {} } }, 'mirrors[a b] must be'],
     [{ configs: { a: { tls: { ca_file: 7 } } } }, 'configs[a].tls.ca_file must be'],
-    [{ configs: { a: { tls: { cert_file: '/c' } } } }, 'configs[a].tls must be with both'],
+    [{ configs: { a: { tls: { cert_file: '/c' } } } }, 'configs[a].tls must be configured with both'],
     [
       { configs: { a: { tls: { insecure_skip_verify: 'maybe' } } } },
       'insecure_skip_verify must be true or false',
