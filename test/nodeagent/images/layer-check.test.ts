@@ -97,7 +97,7 @@ describe('a layer', () => {
 
   it('that is broken or cut off is refused', async () => {
     await expect(check(Buffer.from('no archive'.repeat(100)))).rejects.toThrow('broken');
-    await expect(check(gzipSync(end).subarray(0, 20))).rejects.toThrow('refused');
+    await expect(check(gzipSync(end).subarray(0, 20))).rejects.toThrow('invalid image layer');
     await expect(check(entry({ size: 1000 }, ''))).rejects.toThrow('truncated');
   });
 });
