@@ -253,7 +253,7 @@ describe('who may give roles', () => {
     const patch = (name: string, metadata: object) =>
       keeper.patch(ClusterRole, { name }, { type: 'merge', body: { metadata } });
     const labels = { 'rbac.authorization.k8s.io/aggregate-to-view': 'true' };
-    await expect(patch('cluster-admin', { labels })).rejects.toThrow(/user "keeper" does not have/);
+    await expect(patch('cluster-admin', { labels })).rejects.toThrow(/user "keeper" is attempting to grant/);
     await expect(keeper.list(Secret)).rejects.toMatchObject(forbidden);
     await patch('role-keeper', { labels });
     await patch('cluster-admin', { finalizers: ['example.com/a'] });

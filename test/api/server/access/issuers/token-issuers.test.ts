@@ -67,7 +67,7 @@ it('refuses tokens that are over, for others, or signed by others', async () => 
   const forged = `${head}.${body}.${signature.split('').reverse().join('')}`;
   await expect(issuers.userOf(`Bearer ${forged}`)).rejects.toMatchObject({ message: 'Unauthorized' });
   const other = issuersOf(issuerOfFlags({ ...flags(), oidcClientId: 'another' }, provider.ca));
-  await expect(other.userOf(`Bearer ${token}`)).rejects.toThrow(/refused: unexpected "aud"/);
+  await expect(other.userOf(`Bearer ${token}`)).rejects.toThrow(/rejected: unexpected "aud"/);
   const late = { ...systemClock, now: () => Date.now() + 3_600_000 };
   const later = new TokenIssuers([issuerOfFlags(flags(), provider.ca)!], {
     clock: Object.assign(Object.create(systemClock), late),
