@@ -40,7 +40,10 @@ describe('a call of an executor', () => {
     [{ type: 'UPDATE', update: { status: { ...status, uuid: 'AAAA' } } }, /16 bytes/],
     [{ type: 'UPDATE', update: { status: { ...status, source: 'SOURCE_MASTER' } } }, /SOURCE_EXECUTOR/],
     [{ type: 'UPDATE', update: { status: { ...status, state: 'TASK_STAGING' } } }, /only the agent reports/],
-    [{ type: 'UPDATE', update: { status: { ...status, data: 'A'.repeat(600_000) } } }, /at most/],
+    [
+      { type: 'UPDATE', update: { status: { ...status, data: 'A'.repeat(600_000) } } },
+      /exceeds the maximum size/,
+    ],
     [{ type: 'MESSAGE' }, /'message'/],
     [{ type: 'LAUNCH' }, /Unknown/],
   ])('%j is refused', (call, why) => {
