@@ -44,7 +44,7 @@ describe('the flags of the agent', () => {
     [['--labels', 'a b=c'], /--labels/],
     [['--cpu-policy', 'greedy'], /--cpu-policy/],
     [['--nonsense'], /^unknown option '--nonsense'/],
-    [['--allow-host-path', '/data:rw:'], /--allow-host-path: wants.*\/data:rw/],
+    [['--allow-host-path', '/data:rw:'], /--allow-host-path: must be a list.*\/data:rw/],
     [['--allow-host-path', '/data:wr'], /--allow-host-path: must be a list of absolute paths/],
   ])('refuse %j', (args, message) => {
     expect(() => parseFlags([...required, ...args])).toThrow(message);
