@@ -117,9 +117,9 @@ describe('a server', () => {
   it('does not become another cluster, node, or a server of a cluster that it only runs tasks for', () => {
     const known = plan({ name: 'prod', nodeName: 'n1' });
     expect(() => plan({ name: 'test' }, known)).toThrow('a server of cluster prod, not of test');
-    expect(() => plan({ nodeName: 'n2' }, known)).toThrow('this machine is n1');
+    expect(() => plan({ nodeName: 'n2' }, known)).toThrow('this machine is already named n1');
     const { server: _server, ...node } = known;
-    expect(() => plan({}, node)).toThrow('this machine is node n1 of cluster prod');
+    expect(() => plan({}, node)).toThrow('this machine is already node n1 of cluster prod');
   });
 });
 

@@ -68,5 +68,5 @@ test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are a
 test('--load picks one made-up load, and names those there are', async () => {
   const text = await said({ load: 'bursts', hours: 1, fails: true });
   expect(text.match(/^[a-z, ]+(?=: \d+ tasks$)/gm)).toEqual(['bursts, with machine failures']);
-  await expect(said({ load: 'constructor' })).rejects.toThrow(/want services, batch, bursts, mixed/);
+  await expect(said({ load: 'constructor' })).rejects.toThrow(/use one of services, batch, bursts, mixed/);
 });
