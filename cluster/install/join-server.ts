@@ -57,7 +57,7 @@ export async function joinAsServer(
     note(`${machine.name}, ${machine.address}`);
     return machine;
   });
-  await steps.run('authority', async (note) => {
+  await steps.run('intermediate CA', async (note) => {
     await fetchAuthority(home, planned, invitation.config);
     note(home.pki);
   });

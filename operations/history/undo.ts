@@ -76,7 +76,7 @@ export function undoMessage(located: Located, result: UndoResult): string {
   if (result.outcome === 'recreated')
     return `${name} created again as of revision ${result.revision}${together}`;
   if (result.change === '' && together === '') return `${name} already matches that version`;
-  return `${name} changed back: ${result.change}${together}`;
+  return `${name} reverted: ${result.change}${together}`;
 }
 
 /**

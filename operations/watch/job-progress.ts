@@ -31,7 +31,7 @@ export function progressOf(
   if (spec.type === 'Batch') return { state: 'underway', text: batchText(job) };
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (reverted.observedGeneration ?? 0) >= since)
-    return { state: 'stuck', text: `was changed back: ${reverted.message}` };
+    return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
   const progressing = conditionOf(status.conditions, 'Progressing');
   if (progressing?.status === 'False') return { state: 'stuck', text: `is stuck: ${progressing.message}` };
   if (progressing?.reason === 'CanariesReady') {

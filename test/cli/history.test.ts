@@ -64,7 +64,7 @@ test('history keeps a change on one line, from where it begins, and tells Secret
     'created',
   ]);
   expect((await line.gantry('undo secret/long')).out).toBe(
-    'secret/long changed back: data.password: 8 bytes → 7 bytes, data.user: 3 bytes → none\n',
+    'secret/long reverted: data.password: 8 bytes → 7 bytes, data.user: 3 bytes → none\n',
   );
 });
 
@@ -77,7 +77,7 @@ test('undo takes back the last change, and again takes back that', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await line.gantry('scale job/web --replicas 5');
   await reportStatus();
-  expect((await line.gantry('undo job/web')).out).toBe('job/web changed back: spec.replicas: 5 → 2\n');
+  expect((await line.gantry('undo job/web')).out).toBe('job/web reverted: spec.replicas: 5 → 2\n');
   const { spec, status, metadata } = await line.cluster.client.get(Job, key);
   expect({ replicas: spec.replicas, status, labels: metadata.labels }).toMatchObject({
     replicas: 2,

@@ -166,16 +166,16 @@ async function reportReverted(): Promise<void> {
   await client.patch(Job, key, { type: 'merge', body }, { subresource: 'status' });
 }
 
-test('an update that was changed back is no success, though all tasks are up to date', async () => {
+test('an update that was rolled back is no success, though all tasks are up to date', async () => {
   await reportReverted();
   const { code, err } = await line.gantry('rollout status job/web');
   expect({ code, err }).toMatchObject({
     code: 1,
-    err: expect.stringContaining('job/web: was changed back: back to the template before'),
+    err: expect.stringContaining('job/web: was rolled back: back to the template before'),
   });
 });
 
-test('apply --wait does not blame what is applied for an update that was changed back before', async () => {
+test('apply --wait does not blame what is applied for an update that was rolled back before', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await reportReverted();
   const { code, out } = await line.gantry('apply -f - --wait', { stdin: manifest });
@@ -197,7 +197,7 @@ test('apply --wait fails when what it applied is changed back', async () => {
   };
   const stdin = manifest.replace('sleep', 'slep');
   const { code, err } = await line.gantry('apply -f - --wait', { stdin, onOut });
-  expect({ code, err }).toMatchObject({ code: 1, err: expect.stringContaining('was changed back') });
+  expect({ code, err }).toMatchObject({ code: 1, err: expect.stringContaining('was rolled back') });
 });
 
 test('only jobs have a rollout', async () => {
