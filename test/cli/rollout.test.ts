@@ -185,7 +185,7 @@ test('apply --wait does not blame what is applied for an update that was rolled 
   });
 });
 
-test('apply --wait fails when what it applied is changed back', async () => {
+test('apply --wait fails when what it applied is rolled back', async () => {
   const { spec } = await line.cluster.client.get(Job, key);
   const revert = async (): Promise<void> => {
     const body = { spec: { template: spec.template } };

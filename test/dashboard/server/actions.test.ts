@@ -128,10 +128,7 @@ test('actions change the cluster and report it in the words of the CLI', async (
   await createJob();
   const target = 'job/web';
   expect(await act({ action: 'scale', target, replicas: 3 })).toEqual([200, 'job/web scaled\n']);
-  expect(await act({ action: 'undo', target })).toEqual([
-    200,
-    'job/web changed back: spec.replicas: 3 → 1\n',
-  ]);
+  expect(await act({ action: 'undo', target })).toEqual([200, 'job/web reverted: spec.replicas: 3 → 1\n']);
   expect(await act({ action: 'restart', target })).toEqual([200, 'job/web restarted\n']);
   expect(JSON.stringify((await cluster.client.get(Job, web)).spec.template)).toContain('restartedAt');
   expect(await act({ action: 'delete', target })).toEqual([200, 'job/web deleted\n']);
@@ -163,7 +160,7 @@ test("the API server's warnings reach the viewer", async () => {
   await cluster.client.patch(Job, web, { type: 'merge', body });
   expect(await act({ action: 'undo', target: 'job/web' })).toEqual([
     200,
-    expect.stringMatching(/^Warning: .*<placeholder>.*\njob\/web changed back/),
+    expect.stringMatching(/^Warning: .*<placeholder>.*\njob\/web reverted/),
   ]);
 });
 
