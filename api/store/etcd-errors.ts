@@ -1,20 +1,20 @@
 /**
- * What went wrong with a call to etcd, in our reasons. Decided by gRPC's status code and by whether the
- * request left this process, never by text (etcd3's own error classes are chosen by text).
+ * Maps failed etcd calls to ApiError reasons. The mapping uses the gRPC status code and whether the request
+ * left this process, never the message text, on which etcd3's own error classes rely.
  */
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { messageOf } from '../../lib/errors.ts';
 import { ApiError, type Reason } from '../meta/api-error.ts';
 
-/** What an interceptor saw of one call. */
+/** What the gRPC interceptor observed about one call. */
 export interface CallRecord {
   /** gRPC status code; undefined when the call never began. */
   code?: number;
-  /** False when no connection was picked for it: then etcd cannot have seen it. */
+  /** Whether the call was assigned a connection. If not, etcd cannot have received it. */
   sent: boolean;
 }
 
-/** Answers by which etcd says that it did not do it. */
+/** The gRPC status codes with which etcd definitively rejects a request. */
 const refusals = new Map<number, Reason>([
   [grpcStatus.INVALID_ARGUMENT, 'BadRequest'],
   [grpcStatus.NOT_FOUND, 'NotFound'],
@@ -26,20 +26,28 @@ const refusals = new Map<number, Reason>([
   [grpcStatus.UNIMPLEMENTED, 'ServiceUnavailable'],
 ]);
 
-/** `mutates`: an answer that got lost leaves it open whether the request took effect. */
+/**
+ * Converts a failed call to an ApiError. If the call `mutates` and its response was lost, the outcome is
+ * unknown and the reason is Timeout.
+ */
 export function etcdError(error: unknown, { code, sent }: CallRecord, mutates: boolean): ApiError {
   const text = messageOf(error);
   const refusal = code === undefined ? undefined : refusals.get(code);
   if (refusal) return new ApiError(refusal, `etcd: ${text}`, {}, error);
   if (!sent) return new ApiError('ServiceUnavailable', `etcd cannot be reached: ${text}`, {}, error);
   if (mutates) {
-    return new ApiError('Timeout', `no answer from etcd, the write may have happened: ${text}`, {}, error);
+    return new ApiError(
+      'Timeout',
+      `no response from etcd, so the write may or may not have been applied: ${text}`,
+      {},
+      error,
+    );
   }
   const reason = code === grpcStatus.DEADLINE_EXCEEDED ? 'Timeout' : 'ServiceUnavailable';
-  return new ApiError(reason, `no answer from etcd: ${text}`, {}, error);
+  return new ApiError(reason, `no response from etcd: ${text}`, {}, error);
 }
 
-/** Errors after which another member may do better. */
+/** Reports whether the call failed in a way that another member might not. */
 export function isConnectionTrouble({ code }: CallRecord): boolean {
   return code === grpcStatus.UNAVAILABLE || code === grpcStatus.DEADLINE_EXCEEDED;
 }

@@ -1,4 +1,4 @@
-/** Keeping leases alive: one gRPC stream for all of them, opened when it is needed and again when it broke. */
+/** Renews etcd leases over a single gRPC stream, which is opened on demand and reopened after a failure. */
 import type { Etcd3, IDuplexStream, ILeaseKeepAliveRequest, ILeaseKeepAliveResponse } from 'etcd3';
 import type { Clock } from '../../lib/clock.ts';
 import { ApiError } from '../meta/api-error.ts';
@@ -23,11 +23,11 @@ export class EtcdLeaseStream {
     this.#clock = clock;
   }
 
-  /** False when etcd does not know the lease. */
+  /** Renews a lease. Returns false if it does not exist in etcd. */
   async keepAlive(leaseId: number): Promise<boolean> {
     const conversation = await this.#conversation();
     const timer = this.#clock.after(this.#endpoints.deadlineMs, () => {
-      conversation.end(new ApiError('Timeout', 'etcd did not answer a keepalive'));
+      conversation.end(new ApiError('Timeout', 'etcd did not respond to a lease keepalive'));
     });
     try {
       return await conversation.ask(String(leaseId));
@@ -58,11 +58,11 @@ export class EtcdLeaseStream {
   }
 }
 
-/** One stream and who waits on it. */
+/** A keepalive stream and its pending requests. */
 class Conversation {
   ended = false;
   readonly stream: Stream;
-  /** By lease, in the order of asking, which is the order of the answers. */
+  /** The pending requests of each lease, in the order sent, which is also the order of the responses. */
   readonly #waiters = new Map<string, Waiter[]>();
 
   constructor(stream: Stream) {
@@ -80,7 +80,7 @@ class Conversation {
     });
   }
 
-  /** Fails everybody who waits. */
+  /** Cancels the stream and rejects all pending requests. */
   end(error: ApiError): void {
     if (this.ended) return;
     this.ended = true;

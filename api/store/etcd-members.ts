@@ -1,11 +1,11 @@
-/** The members of an etcd cluster: who they are, how each is doing, and the single calls that change the membership. */
+/** Lists the members of an etcd cluster, checks their health, and removes or promotes them. */
 import type { IMember } from 'etcd3';
 import { hasReason } from '../meta/api-error.ts';
 import type { EtcdEndpoints } from './etcd-endpoints.ts';
 
 export interface KnownMember {
   id: string;
-  /** Empty until it was started. */
+  /** Empty until the member has started. */
   name: string;
   peerUrl: string;
   /** `host:port` for clients, as the member announced it at its last start. */
@@ -15,7 +15,7 @@ export interface KnownMember {
 
 export interface MemberStatus {
   id: string;
-  /** Where it responded. */
+  /** The endpoint at which the member responded. */
   endpoint: string;
   isLeader: boolean;
   hasLeader: boolean;
@@ -27,11 +27,11 @@ export interface MemberStatus {
 }
 
 export interface ProbedMember extends KnownMember {
-  /** Undefined if it does not respond. */
+  /** Undefined if the member does not respond. */
   status: MemberStatus | undefined;
 }
 
-/** As the member that responds knows them: this needs no quorum. */
+/** Lists the members as the responding member knows them, which works without a quorum. */
 export async function membersOf(store: EtcdEndpoints): Promise<KnownMember[]> {
   const { members } = await store.read((client, options) => client.cluster.memberList({}, options));
   return members.map(knownMember);
@@ -42,7 +42,7 @@ function knownMember({ ID, name, peerURLs, clientURLs: [url], isLearner }: IMemb
   return { id: ID, name, peerUrl: peerURLs[0] ?? '', ...endpoint, isLearner };
 }
 
-/** Undefined if no member responds there. */
+/** Returns the status of the member at an endpoint, or undefined if none responds. */
 export function statusAt(store: EtcdEndpoints, endpoint: string): Promise<MemberStatus | undefined> {
   const ask = async (one: EtcdEndpoints): Promise<MemberStatus> => {
     const status = await one.read((client, options) => client.maintenance.status(options));
@@ -61,7 +61,10 @@ export function statusAt(store: EtcdEndpoints, endpoint: string): Promise<Member
   return store.at(endpoint, ask).catch(() => undefined);
 }
 
-/** Members are recognized by their ID, so a machine that has taken over an address is not mistaken for one. */
+/**
+ * Returns every member with its status. Statuses are matched by member ID, so a machine that reuses an
+ * address is not mistaken for a member.
+ */
 export async function probeMembers(store: EtcdEndpoints): Promise<ProbedMember[]> {
   const members = await membersOf(store);
   const endpoints = new Set([...store.endpoints, ...members.flatMap(({ endpoint }) => endpoint ?? [])]);
@@ -87,7 +90,7 @@ export async function removeById(store: EtcdEndpoints, ID: string): Promise<void
   }
 }
 
-/** Refused while it does not have all data. */
+/** Promotes a learner to a voting member. etcd rejects this until the learner has caught up. */
 export async function promoteById(store: EtcdEndpoints, ID: string): Promise<void> {
   await store.write((client, options) => client.cluster.memberPromote({ ID }, options));
 }

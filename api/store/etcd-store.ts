@@ -1,9 +1,8 @@
 /**
- * The store on etcd: what production and high availability mean.
+ * The Store implementation on etcd, for production and high availability.
  *
- * Linearizable reads and transactions map one to one. What is etcd's own is translated here and nowhere
- * else: prefixes, int64 strings, pages, error codes. A write whose answer is lost ends in Timeout and is
- * never sent twice.
+ * Linearizable reads and transactions map directly to etcd's. Key prefixes, int64 strings, paging and error
+ * codes are translated only here. A write whose response is lost fails with Timeout and is never resent.
  */
 
 import { type CallOptions, setLogger } from '@grpc/grpc-js';
@@ -45,24 +44,33 @@ export interface EtcdOptions {
   /** Prepended to every key, so that several clusters can share one etcd. Default `/gantry/`. */
   prefix?: string;
   tls?: EtcdTls;
-  /** For one call; default 2000. */
+  /** The deadline of one call. Defaults to 2000. */
   deadlineMs?: number;
-  /** Compaction is for the whole etcd; only its one owner asks for it. Default: never. */
+  /**
+   * The compaction interval; disabled by default. Compaction affects the whole etcd cluster, so only its
+   * owner should enable it.
+   */
   compactEverySeconds?: number;
-  /** Of the member on this machine, if the API server maintains etcd. Puts are refused while its disk is full. */
+  /**
+   * The data directory of the local etcd member, if the API server manages etcd. Puts are rejected while its
+   * disk is full.
+   */
   dataDirectory?: string | undefined;
-  /** What an administrator can do when etcd does not answer. */
+  /** Advice for the administrator, added to errors when etcd does not respond. */
   outageAdvice?: string | undefined;
 }
 
-/** Of one transaction, unless etcd is told another number. */
+/** etcd's default limit on operations per transaction (--max-txn-ops). */
 const defaultMaxOperations = 128;
-/** Measured: pages of 500 cost three times as much as these; much larger ones may miss the deadline. */
+/**
+ * The maximum keys per list page. Measured: pages of 500 make a list three times as expensive, and much
+ * larger pages may miss the deadline.
+ */
 const pageSize = 2000;
-/** Nor much more than this, so that it comes in time however large the values are. */
+/** The approximate size limit of a list page, so that pages of large values still meet the deadline. */
 const pageBytes = 16 * 1024 * 1024;
 const firstPageSize = 64;
-/** How often to look for the alarm of an etcd that has refused a write. */
+/** How many times to check for a NOSPACE alarm after etcd rejects a write. */
 const alarmTries = 20;
 const alarmPauseMs = 50;
 
@@ -76,13 +84,16 @@ export class EtcdStore implements Store {
   readonly #random: Random;
   readonly #dataDirectory: string | undefined;
   readonly #compaction: Loop | undefined;
-  /** The newest compact revision heard of. */
+  /** The highest compact revision observed so far. */
   #compactRevision: Revision = 0;
 
   constructor(options: EtcdOptions) {
     const { clock, logger, random = systemRandom, prefix = '/gantry/', compactEverySeconds = 0 } = options;
-    // Its own way is text on standard error.
-    setLogger({ error: (problem: unknown) => logger.warn({ problem }, 'a connection to etcd') });
+    // By default gRPC logs plain text to stderr.
+    setLogger({
+      error: (problem: unknown) =>
+        logger.warn({ problem }, 'gRPC reported a problem with an etcd connection'),
+    });
     this.#dataDirectory = options.dataDirectory;
     const explainOutage = (): string | undefined =>
       diskShortage(options.dataDirectory) ?? options.outageAdvice;
@@ -207,7 +218,7 @@ export class EtcdStore implements Store {
 
   async compact(revision: Revision): Promise<void> {
     try {
-      // Compacting twice changes nothing, so it may be sent again like a read.
+      // Compaction is idempotent, so it can be retried like a read.
       await this.#endpoints.read((client, options) =>
         client.kv.compact({ revision: String(revision) }, options),
       );
@@ -228,7 +239,10 @@ export class EtcdStore implements Store {
     return { revision, compactRevision, sizeBytes: Number(dbSize) };
   }
 
-  /** etcd raises the alarm at `--quota-backend-bytes`, and keeps it up until somebody takes it back. */
+  /**
+   * Explains why writes are rejected for lack of space, if they are. etcd raises its NOSPACE alarm at
+   * `--quota-backend-bytes` and keeps it until it is disarmed.
+   */
   async shortage(): Promise<string | undefined> {
     const diskFull = diskShortage(this.#dataDirectory);
     if (diskFull) return diskFull;
@@ -242,7 +256,9 @@ export class EtcdStore implements Store {
     return `etcd has reached its quota and accepts no writes: delete objects that have no finalizers or grace period, then run ${cure}`;
   }
 
-  /** The first write that is too much is refused a moment before the alarm is raised. */
+  /**
+   * Polls briefly for the NOSPACE alarm, which etcd raises just after it rejects the first write over quota.
+   */
   async #shortageSoon(): Promise<string | undefined> {
     for (let tries = 1; tries < alarmTries; tries++) {
       const shortage = await this.shortage();
@@ -265,7 +281,7 @@ export class EtcdStore implements Store {
       return await this.#endpoints.read((client, options) => client.kv.range(full, options));
     } catch (error) {
       if (revision === undefined || !hasReason(error, 'Expired')) throw error;
-      // One status code stands for both ends of history.
+      // etcd returns the same status code for compacted and for future revisions.
       const current = await this.#currentRevision();
       if (revision > current) throw futureRevision(revision, current);
       throw expired(revision, await this.#findCompactRevision());
@@ -278,7 +294,10 @@ export class EtcdStore implements Store {
     return { request_put: { key, value: operation.value, lease: String(operation.leaseId ?? 0) } };
   }
 
-  /** A key to ask about the store as a whole: one of ours, as a role may allow no other. */
+  /**
+   * A key for queries about the store as a whole. It is under the store's prefix because the etcd role may
+   * not permit other keys.
+   */
   get #anyKey(): Buffer {
     return this.#keys.range('').key;
   }
@@ -290,7 +309,10 @@ export class EtcdStore implements Store {
     return Number(header.revision);
   }
 
-  /** etcd has no call that tells it; but it refuses to read before it, and names it to a watch that starts before it. */
+  /**
+   * Finds the compact revision. etcd has no call for it, but rejects reads before it and reports it when it
+   * cancels a watch that starts before it.
+   */
   async #findCompactRevision(): Promise<Revision> {
     const known = Math.max(1, this.#compactRevision);
     const probe = { key: this.#anyKey, revision: String(known) };
@@ -307,7 +329,10 @@ export class EtcdStore implements Store {
   }
 }
 
-/** Starts a watch that cannot be served, for the sake of its refusal. 0 when the stream fails. */
+/**
+ * Starts a watch at a compacted revision, to read the compact revision from its cancellation. Returns 0 if
+ * the stream fails.
+ */
 async function compactRevisionBeyond(
   { key, revision }: { key: Buffer; revision: string },
   client: Etcd3,
@@ -327,9 +352,12 @@ async function compactRevisionBeyond(
   });
 }
 
-/** Says what to do about etcd's limit; any other error stays as it is. */
+/**
+ * Adds advice to the error for exceeding etcd's limit on operations per transaction. Returns other errors
+ * unchanged.
+ */
 function tooLarge(error: unknown, operations: number): unknown {
   if (operations <= defaultMaxOperations || !hasReason(error, 'BadRequest')) return error;
-  const message = `etcd refuses ${operations} operations in one transaction: start it with --max-txn-ops=10000`;
+  const message = `etcd rejected a transaction of ${operations} operations; start etcd with --max-txn-ops=10000`;
   return new ApiError('BadRequest', message, {}, error);
 }

@@ -1,12 +1,15 @@
 /**
- * A watch on etcd that survives lost connections without loss or repetition.
+ * An etcd watch that survives reconnects without losing or repeating events.
  *
- * Rules (each one a fault measured in etcd3's own watcher or in etcd 3.4.23): only delivered events move
- * `next`, never a header; what is older than `next` is dropped; fragments are joined before anything is
- * delivered; a compacted start is an Expired for the caller; an etcd that went back in time, or is another
- * one, too. Resumption asks for the revision before `next`: etcd accepts a start at the compact revision
- * itself, where it may have dropped deletes already; and what comes first must be what was delivered last, or
- * a backup was put back and has got as far since.
+ * Each of these rules avoids a fault observed in etcd3's own watcher or in etcd 3.4.23:
+ * - Only delivered events advance `next`, never a response header. Events older than `next` are dropped.
+ * - Fragments are joined before anything is delivered.
+ * - The watch fails with Expired if its start was compacted, or if etcd went back in time or is a different
+ *   cluster.
+ * - It resumes at the revision before `next`, because etcd accepts a start at the compact revision, where
+ *   deletes may already be lost.
+ * - The last delivered event must then be repeated. If it is not, etcd was restored from a backup and has
+ *   since reached the same revision.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Etcd3, IDuplexStream, IWatchRequest, IWatchResponse } from 'etcd3';
@@ -33,7 +36,10 @@ export interface EtcdWatchOptions {
 }
 
 const reconnectPauseMs = 20;
-/** A member that lags behind looks like an etcd that lost data; this many looks tell them apart. */
+/**
+ * A lagging member looks like an etcd cluster that lost data. Only this many consecutive regressions count as
+ * data loss.
+ */
 const maxRegressions = 6;
 
 export class EtcdWatch implements Watch {
@@ -41,10 +47,12 @@ export class EtcdWatch implements Watch {
   readonly #loop: Loop;
   /** The first revision not delivered yet. */
   #next: Revision;
-  /** The last revision delivered: etcd has at least this much; and the last event of it. */
+  /**
+   * The last revision delivered, which etcd must at least have reached, and the last event of that revision.
+   */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
-  /** The stream has shown that event again, or there is none to show. */
+  /** Whether the current stream has repeated the last delivered event, or there is none to repeat. */
   #isSameHistory = true;
   #clusterId: string | undefined;
   #regressions = 0;
@@ -77,7 +85,7 @@ export class EtcdWatch implements Watch {
     this.#options.handler.onError(error);
   }
 
-  /** One stream, from its opening to its end. Throws when it did not get as far as being created. */
+  /** Runs one watch stream until it ends. Throws if etcd did not create the watch. */
   async #followOnce(): Promise<void> {
     const { endpoints } = this.#options;
     const stream = await endpoints.follow((client: Etcd3, call) => client.watchClient.watch(call));
@@ -111,7 +119,10 @@ export class EtcdWatch implements Watch {
     };
   }
 
-  /** Is this the etcd we know, and at least as far as we have seen it? */
+  /**
+   * Checks that the response comes from the same etcd cluster, at a revision no older than the last one
+   * delivered.
+   */
   #checkOrigin({ header }: IWatchResponse): boolean {
     this.#clusterId ??= header.cluster_id;
     const isOther = header.cluster_id !== this.#clusterId;
@@ -120,7 +131,7 @@ export class EtcdWatch implements Watch {
       return true;
     }
     if (isOther || ++this.#regressions >= maxRegressions) {
-      this.fail(new ApiError('Expired', `etcd does not have revision ${this.#seen} any more: list again`));
+      this.fail(new ApiError('Expired', `etcd no longer has revision ${this.#seen}: list again`));
     }
     return false;
   }

@@ -1,14 +1,14 @@
 /**
- * The index of the memory and embedded stores: key -> its versions (etcd's treeIndex, with generations
- * flattened: a tombstone is a version, and a version knows its createRevision through its KeyValue).
+ * The index from each key to its versions, for the memory and embedded stores. It is etcd's treeIndex without
+ * generations: a tombstone is a version, and createRevision is kept in the KeyValue.
  *
- * Invariants: a key's versions ascend by revision; only the newest one holds its KeyValue, older ones are
- * read from the revision log by their place.
+ * Invariants: a key's versions are in ascending revision order. Only the newest holds its KeyValue; older
+ * ones are read from the revision log by position.
  */
 import { byteOrder, endOfPrefix, SortedMap } from './sorted-map.ts';
 import type { KeyValue, Revision } from './store.ts';
 
-/** Where the log has an entry: `sub` counts the operations inside one revision. */
+/** The position of a log entry. `sub` is the index of the operation within its revision. */
 export interface Place {
   revision: Revision;
   sub: number;
@@ -26,7 +26,7 @@ interface History {
 }
 
 export interface IndexRange {
-  /** Living versions, in byte order of their keys. */
+  /** The versions of the keys that exist, in byte order of the keys. */
   versions: Version[];
   count: number;
 }
@@ -80,8 +80,8 @@ export class KeyIndex {
   }
 
   /**
-   * Forgets what no read at or after `revision` can see, `batchSize` places at a time; whatever is yielded
-   * is out of the index already and may leave the log. Writes between two batches are welcome.
+   * Removes the versions that no read at or after `revision` can see, in batches of about `batchSize`. Each
+   * yielded batch has left the index and may be deleted from the log. Writes may happen between batches.
    */
   *compact(revision: Revision, batchSize = 1000): Generator<Place[]> {
     let forgotten: Place[] = [];

@@ -1,8 +1,8 @@
 /**
- * The leases of the memory and embedded stores: who is alive until when, and which keys hang on whom.
+ * The leases of the memory and embedded stores, with their deadlines and attached keys.
  *
- * Time to live is counted on the monotonic clock. A lease that runs out is only reported; it stays here
- * until its revocation is committed, and cannot be kept alive any more.
+ * TTLs use the monotonic clock. An expired lease is reported through a callback, and stays in the table, no
+ * longer renewable, until its revocation is committed.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
@@ -12,11 +12,14 @@ interface Lease {
   ttlMs: number;
   deadlineMs: number;
   keys: Set<string>;
-  /** Undefined once the lease has run out. */
+  /** Undefined once the lease has expired. */
   timer: Timer | undefined;
 }
 
-/** Ids are random so that a client of a lease long gone never meets another's; they fit a safe integer. */
+/**
+ * Returns a lease ID that is a safe integer. IDs are random so that a client with a stale ID never hits
+ * another client's lease.
+ */
 export function newLeaseId(random: Random): number {
   return 1 + Math.floor(random.next() * 2 ** 52);
 }
@@ -45,7 +48,7 @@ export class LeaseTable {
     this.#arm(id, lease);
   }
 
-  /** False when the lease is gone or has run out. */
+  /** Renews a lease. Returns false if it does not exist or has expired. */
   keepAlive(id: number): boolean {
     const lease = this.#leases.get(id);
     if (lease?.timer === undefined) return false;
@@ -53,7 +56,7 @@ export class LeaseTable {
     return true;
   }
 
-  /** Gives a lease its full time again, whatever state it is in. */
+  /** Restarts a lease's full TTL, even if it has expired. */
   rearm(id: number): void {
     const lease = this.#leases.get(id);
     if (lease) this.#arm(id, lease);
@@ -82,7 +85,7 @@ export class LeaseTable {
     this.#wait(id, lease);
   }
 
-  /** Keeping alive only moves the deadline; the timer finds that out when it fires. */
+  /** Sets the expiry timer. A renewal only moves the deadline, so the timer rechecks it when it fires. */
   #wait(id: number, lease: Lease): void {
     const leftMs = lease.deadlineMs - this.#clock.monotonicMs();
     lease.timer = this.#clock.after(leftMs, () => {

@@ -1,9 +1,9 @@
 /**
- * The revision log on disk, in LevelDB through classic-level.
+ * The on-disk revision log, stored in LevelDB through classic-level.
  *
- * A batch is one synced write, all or nothing. Crash-only: after a write that failed nobody knows what a
- * later fsync would make durable, so every further write is refused until the store is opened again.
- * A disk that is nearly full is noticed before that, and then writes are refused one by one.
+ * Each batch is one atomic, synced write. After a failed write it is unknown what a later fsync would
+ * persist, so all further writes are rejected until the store is reopened. A nearly full disk is detected
+ * before writing, and only rejects individual writes.
  */
 import { statfsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
@@ -27,22 +27,27 @@ export type Database = ClassicLevel<Buffer, Buffer>;
 
 type Write = { type: 'put'; key: Buffer; value: Buffer } | { type: 'del'; key: Buffer };
 
-/** What an iterator fetches from LevelDB at a time; its own 16 KiB is a dozen objects. */
+/** How much an iterator reads from LevelDB at a time. The default of 16 KiB holds only a dozen objects. */
 export const readAheadBytes = 1 << 20;
 /** A catch-up read stops at the end of the revision that passes this. */
 const maxReadBytes = 8 << 20;
-/** Merging rewrites what is left of the old log, so it waits for this many forgotten entries. */
+/**
+ * LevelDB compaction rewrites the rest of the old log, so it is requested only after this many entries have
+ * been deleted.
+ */
 const worthReclaiming = 10_000;
 /**
- * A write that failed with less than this free failed for want of space: LevelDB merges some 25 MiB at
- * once, and has removed what it could not finish when the error arrives here.
+ * A write that fails with less than this free is attributed to a full disk. LevelDB compacts about 25 MiB at
+ * a time, and has already removed its unfinished output when the error arrives here.
  */
 const fullBytes = 32 << 20;
 
 export interface LevelLogOptions {
-  /** How much of the disk is left free, for LevelDB's own merging. */
+  /** The disk space to keep free for LevelDB's own compaction. */
   reserveBytes: number;
-  /** Every write is refused until the log is opened again, and there is room for that. May be called again and again. */
+  /**
+   * Called after a failed write, once there is enough disk space to reopen the log. May be called repeatedly.
+   */
   onBroken: () => void;
 }
 
@@ -109,14 +114,20 @@ export class LevelLog implements RevisionLog {
     return this.#write([mark], { sync: true, reserveBytes: this.#reserveBytes / 4 });
   }
 
-  /** Unsynced: what is not gone after a crash is forgotten again when the store is opened. */
+  /**
+   * Deletes compacted entries without syncing. Any that survive a crash are deleted again when the store is
+   * opened.
+   */
   forget(places: readonly Place[]): Promise<void> {
     const writes = places.map((place): Write => ({ type: 'del', key: logKey(place) }));
     this.#forgotten += places.length;
     return this.#write(writes, { sync: false, reserveBytes: this.#reserveBytes / 4 });
   }
 
-  /** LevelDB merges by itself when enough is written; a log that only grows at its end needs a push. */
+  /**
+   * Triggers LevelDB compaction of the old log, which LevelDB would not do automatically for a log that only
+   * grows at its end.
+   */
   async reclaim(upTo: Revision): Promise<void> {
     if (this.#forgotten < worthReclaiming) return;
     this.#forgotten = 0;
@@ -128,7 +139,7 @@ export class LevelLog implements RevisionLog {
 
   async sizeBytes(): Promise<number> {
     const names = await readdir(this.#directory);
-    // LevelDB removes files whenever it likes; one that is gone has no size.
+    // LevelDB may delete a file at any time; count a missing one as empty.
     const sizes = names.map((name) =>
       stat(join(this.#directory, name)).then(
         ({ size }) => size,
@@ -153,7 +164,7 @@ export class LevelLog implements RevisionLog {
     { sync, reserveBytes }: { sync: boolean; reserveBytes: number },
   ): Promise<void> {
     if (this.#failure) {
-      // On a full disk it might not open: until there is room, what is stored can at least be read.
+      // Reopening may fail on a full disk, so stay open for reads until there is space.
       if (this.#freeBytes() >= fullBytes) this.#onBroken();
       throw this.#failure;
     }
@@ -166,13 +177,19 @@ export class LevelLog implements RevisionLog {
     }
   }
 
-  /** Freeing space takes space: deletes and compaction may go on where puts are refused already. */
+  /**
+   * Throws if less than `reserveBytes` is free. Deletes and compaction pass a smaller reserve than puts,
+   * because freeing space also needs space.
+   */
   #assertSpace(reserveBytes: number): void {
     if (this.#freeBytes() >= reserveBytes) return;
     throw new ApiError('InsufficientStorage', `${this.shortage()}; nothing was written`);
   }
 
-  /** Synchronous on purpose: a microsecond here, a trip through the thread pool otherwise, on every commit. */
+  /**
+   * Returns the free disk space. Deliberately synchronous: this runs on every commit, and takes a microsecond
+   * instead of a trip through the thread pool.
+   */
   #freeBytes(): number {
     const { bavail, bsize } = statfsSync(this.#directory);
     return bavail * bsize;

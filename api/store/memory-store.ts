@@ -1,4 +1,4 @@
-/** The store of tests and simulations: full MVCC semantics, nothing on disk. */
+/** The in-memory store for tests and simulations, with full MVCC semantics. */
 import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { Place } from './key-index.ts';
@@ -14,7 +14,10 @@ export function openMemoryStore(options: Partial<MvccOptions> = {}): Store {
   });
 }
 
-/** Revision -> its entries; an entry that was forgotten leaves a hole, so that `sub` stays an index. */
+/**
+ * A revision log in memory. A compacted entry leaves a hole in its revision's array, so that `sub` remains a
+ * valid index.
+ */
 class MemoryLog implements RevisionLog {
   readonly #revisions = new Map<Revision, (LogEntry | undefined)[]>();
   #sizeBytes = 0;

@@ -1,10 +1,10 @@
 /**
- * The store itself, as `memory` and `embedded` share it: etcd's semantics over a key index in memory and a
- * revision log below. Reads never wait; writes are committed in groups.
+ * The MVCC core of the `memory` and `embedded` stores: etcd's semantics over an in-memory key index and a
+ * revision log. Reads never wait for writes, and writes are committed in groups.
  *
- * The way of a write: `transact` -> `CommitQueue` -> `CommitBatch` evaluates -> `log.append` (durable) -> index,
- * leases and watchers see it -> the caller is answered. Invariant: nothing is seen by anyone before the
- * log has it, and revisions are published in order without gaps.
+ * A write goes from `transact` to `CommitQueue`, is evaluated by `CommitBatch`, is persisted by `log.append`,
+ * and is published to the index, leases and watchers before the caller gets its result. Invariant: no change
+ * is visible before it is in the log, and revisions are published in order without gaps.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -39,7 +39,7 @@ export interface MvccOptions {
   random?: Random;
 }
 
-/** What a log held when it was opened. */
+/** The state recovered from a log when it is opened. */
 export interface Recovered {
   revision: Revision;
   compactRevision: Revision;
@@ -47,7 +47,7 @@ export interface Recovered {
   leases: readonly LeaseRecord[];
 }
 
-/** etcd's first revision: the empty store. */
+/** The state of an empty store, which starts at revision 1 as in etcd. */
 export const nothingRecovered = (): Recovered => ({
   revision: 1,
   compactRevision: 0,
@@ -84,7 +84,7 @@ export class MvccStore implements Store {
     });
     this.#leases = new LeaseTable(options.clock, (id) => void this.#expireLease(id));
     for (const lease of recovered.leases) this.#leases.add(lease);
-    // A process that died while it compacted left this undone.
+    // Finish a compaction that a crash may have interrupted.
     this.#compacting = this.#forget(this.#compactRevision).catch((error) => {
       this.#logger.warn({ err: error }, 'the last compaction could not be finished');
     });
@@ -183,7 +183,7 @@ export class MvccStore implements Store {
   async #values(versions: readonly Version[], revision: Revision): Promise<KeyValue[]> {
     const superseded = versions.filter(({ kv }) => kv === undefined);
     if (superseded.length === 0) return versions.map(({ kv }) => kv!);
-    // A write may supersede more of them while the log is read: what is in memory is taken now.
+    // Capture the in-memory values first, because a write may supersede them while the log is being read.
     const inMemory = versions.map(({ kv }) => kv);
     const fromLog = (await this.#log.read(superseded)).values();
     if (revision < this.#compactRevision) throw expired(revision, this.#compactRevision);
@@ -208,7 +208,10 @@ export class MvccStore implements Store {
     if (batch.entries.length > 0) this.#hub.publish(batch.events, batch.revision);
   }
 
-  /** Delivers history in chunks, then joins the live watchers in the same breath in which it is caught up. */
+  /**
+   * Delivers past events in chunks, then adds the watcher to the live watchers in the same tick in which it
+   * catches up.
+   */
   async #catchUp(watcher: Watcher): Promise<void> {
     await Promise.resolve();
     while (!watcher.ended) {
@@ -222,7 +225,7 @@ export class MvccStore implements Store {
       const events = entries
         .map(({ event }) => event)
         .filter((event) => eventKey(event).startsWith(watcher.prefix));
-      // Compacted while it was read: the loop's next turn says so.
+      // If the range was compacted during the read, the next iteration fails the watch.
       if (watcher.next > this.#compactRevision) watcher.deliver(events, entries.at(-1)?.revision ?? to);
     }
   }

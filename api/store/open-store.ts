@@ -1,5 +1,5 @@
 /**
- * From the `--store` flag to a store:
+ * Opens the store that the `--store` flag names:
  *
  *   memory
  *   embedded:<directory>
@@ -18,9 +18,12 @@ import type { Store } from './store.ts';
 export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'outageAdvice'> {
   clock: Clock;
   logger: Logger;
-  /** The store has to be opened again, which this process cannot do while it has it open. */
+  /**
+   * Called when the store must be reopened after a failed write, which this process cannot do while it holds
+   * the store open.
+   */
   onBroken?: () => void;
-  /** Another store is about to be moved into it, or was in part. */
+  /** Whether the store is the destination of a migration that is about to start or was interrupted. */
   isMoveTarget?: boolean;
 }
 
@@ -38,10 +41,13 @@ interface TlsFiles {
 const endpointShape = /^(?:[A-Za-z0-9.-]+|\[[0-9a-fA-F:.]+\]):\d{1,5}$/;
 const etcdParameters = new Set(['prefix', 'ca', 'cert', 'key']);
 
-/** Throws ApiError BadRequest for text that is no store address, ServiceUnavailable when it cannot be opened. */
+/**
+ * Opens a store. Throws ApiError BadRequest for an invalid address, and ServiceUnavailable if the store
+ * cannot be opened.
+ */
 export async function openStore(url: string, options: OpenStoreOptions): Promise<Store> {
   const address = parseStoreAddress(url);
-  // Imported only when chosen: no process pays for loading gRPC or native code it does not use.
+  // Import lazily, so that a process does not load gRPC or native code that it does not use.
   switch (address.type) {
     case 'memory': {
       const { openMemoryStore } = await import('./memory-store.ts');
@@ -83,7 +89,7 @@ export function parseStoreAddress(url: string): StoreAddress {
   if (url.startsWith('etcd://')) return parseEtcd(url);
   throw invalid(
     url,
-    'want memory, embedded:<directory> or etcd://host:port[,host:port…]; for TLS etcd://host:port?ca=<file>&cert=<file>&key=<file>',
+    'expected memory, embedded:<directory> or etcd://host:port[,host:port…]; for TLS etcd://host:port?ca=<file>&cert=<file>&key=<file>',
   );
 }
 
@@ -101,7 +107,7 @@ function parseEtcd(url: string): StoreAddress {
     if (!etcdParameters.has(name)) {
       throw invalid(
         url,
-        `unknown parameter ${JSON.stringify(name)}; known are ${[...etcdParameters].join(', ')}`,
+        `unknown parameter ${JSON.stringify(name)}; supported parameters are ${[...etcdParameters].join(', ')}`,
       );
     }
   }
@@ -115,8 +121,9 @@ function parseEtcd(url: string): StoreAddress {
 }
 
 function tlsFilesOf(url: string, { ca, cert, key }: Partial<TlsFiles>): { tlsFiles?: TlsFiles } {
-  if ((cert === undefined) !== (key === undefined)) throw invalid(url, 'cert and key come together');
-  if (ca === undefined && cert !== undefined) throw invalid(url, 'cert and key need ca as well');
+  if ((cert === undefined) !== (key === undefined))
+    throw invalid(url, 'cert and key must be specified together');
+  if (ca === undefined && cert !== undefined) throw invalid(url, 'cert and key also require ca');
   if (ca === undefined) return {};
   return { tlsFiles: { ca, ...(cert && key ? { cert, key } : {}) } };
 }
@@ -137,5 +144,5 @@ async function readTlsFile(path: string): Promise<Buffer> {
 }
 
 function invalid(url: string, why: string): ApiError {
-  return new ApiError('BadRequest', `${JSON.stringify(url)} is not a store: ${why}`);
+  return new ApiError('BadRequest', `${JSON.stringify(url)} is not a valid store address: ${why}`);
 }

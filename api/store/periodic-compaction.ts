@@ -1,6 +1,6 @@
 /**
- * Compaction on a schedule: the store keeps at least one interval of history, and at least
- * `keepRevisions` revisions, so that a watcher cut off for that long resumes without listing again.
+ * Compacts the store periodically. It retains at least one interval of history and at least `keepRevisions`
+ * revisions, so that a watcher disconnected for that long can resume without relisting.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,7 +16,7 @@ export interface CompactionOptions {
 export const defaultCompactEverySeconds = 300;
 const keepRevisions = 1000;
 
-/** The caller owns the loop and stops it before it closes the store. */
+/** Starts the compaction loop. The caller must stop it before closing the store. */
 export function startCompaction(store: Store, { everySeconds, clock, logger }: CompactionOptions): Loop {
   let oneIntervalAgo: Revision = 0;
   return new Loop({

@@ -1,6 +1,6 @@
 /**
- * What the MVCC core needs below it: an append-only log of revisions. `MemoryLog` keeps it in a map,
- * `LevelLog` on disk. The core decides everything; a log only keeps and gives back.
+ * The append-only revision log beneath the MVCC core. `MemoryLog` keeps it in a map, and `LevelLog` on disk.
+ * A log only stores and returns entries; all logic is in the core.
  */
 import type { Place } from './key-index.ts';
 import type { KeyValue, Revision, StoreEvent } from './store.ts';
@@ -21,19 +21,25 @@ export interface LogBatch {
 }
 
 export interface RevisionLog {
-  /** All or nothing, and durable once resolved. After a failure that leaves this in doubt every append fails. */
+  /**
+   * Appends a batch atomically; it is durable once the promise resolves. After a failure with an unknown
+   * outcome, all further appends fail.
+   */
   append(batch: LogBatch): Promise<void>;
-  /** What was put at these places; undefined where it was forgotten. */
+  /** Returns the values written at these positions, or undefined for those that were compacted. */
   read(places: readonly Place[]): Promise<(KeyValue | undefined)[]>;
-  /** Whole revisions from `from` to `to` at most, in order; fewer when they are large. */
+  /**
+   * Returns the entries of whole revisions from `from` up to `to`, in order. May stop early if they are
+   * large.
+   */
   entries(from: Revision, to: Revision): Promise<LogEntry[]>;
-  /** Remembers the compact revision, durably, before anything is forgotten. */
+  /** Durably records the compact revision. Called before any entries are deleted. */
   markCompacted(revision: Revision): Promise<void>;
   forget(places: readonly Place[]): Promise<void>;
-  /** A compaction is through: the room of what was forgotten may be given back. */
+  /** Called after a compaction, so that the log can release the space of deleted entries. */
   reclaim(upTo: Revision): Promise<void>;
   sizeBytes(): Promise<number>;
-  /** Why nothing more can be appended, for want of space; undefined while there is room. */
+  /** Returns a message if appends are rejected for lack of space, otherwise undefined. */
   shortage(): string | undefined;
   close(): Promise<void>;
 }

@@ -1,8 +1,9 @@
 /**
- * A map in the byte order of its keys' UTF-8, the order etcd lists in.
+ * A map sorted by the UTF-8 bytes of its keys, the order in which etcd lists them.
  *
- * A two-level B+-tree: blocks of at most `blockSize` neighbours. Lookup is two binary searches, insertion
- * moves at most one block. Invariant: no block is empty (but the only one), and blocks are in order.
+ * It is a two-level B+ tree with blocks of at most `blockSize` keys. A lookup is two binary searches, and an
+ * insertion shifts at most one block. Invariant: blocks are in order, and no block is empty unless it is the
+ * only one.
  */
 
 const blockSize = 512;
@@ -12,19 +13,25 @@ interface Block<V> {
   values: V[];
 }
 
-/** A string whose native order is the byte order of `key`: itself for ASCII, else one character per byte. */
+/**
+ * Returns a string that sorts natively in the UTF-8 byte order of `key`: the key itself if ASCII, otherwise
+ * one character per byte.
+ */
 export function byteOrder(key: string): string {
   return Buffer.byteLength(key) === key.length ? key : Buffer.from(key).toString('latin1');
 }
 
-/** The first key, in byte order, after all that begin with `prefix` (a byte order itself); undefined: no end. */
+/**
+ * Returns the first key after all keys that begin with `prefix`, or undefined if there is no bound. Both are
+ * in `byteOrder` form.
+ */
 export function endOfPrefix(prefix: string): string | undefined {
   if (prefix === '') return undefined;
-  // A byte order has characters up to \xff, so the next one always exists and never carries.
+  // `byteOrder` characters are at most \xff, so incrementing the last one never overflows.
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
-/** Keys are given and compared as `byteOrder` makes them. */
+/** A sorted map whose keys must be in `byteOrder` form. */
 export class SortedMap<V> {
   readonly #blocks: Block<V>[] = [{ keys: [], values: [] }];
   #size = 0;
@@ -64,7 +71,9 @@ export class SortedMap<V> {
     if (block.keys.length === 0 && this.#blocks.length > 1) this.#blocks.splice(blockAt, 1);
   }
 
-  /** The values of all keys in [start, end), in order, as far as they are asked for. The map must not change meanwhile. */
+  /**
+   * Lazily yields the values of the keys in [start, end), in order. The map must not change during iteration.
+   */
   *scan(start: string, end?: string): Generator<V> {
     let blockAt = this.#blockIndex(start);
     let at = lowerBound(this.#blocks[blockAt]!.keys, start);
@@ -95,7 +104,8 @@ export class SortedMap<V> {
 
   #split(blockAt: number): void {
     const { keys, values } = this.#blocks[blockAt]!;
-    // Keys that come in ascending order fill blocks to the brim instead of leaving each one half empty.
+    // Split the last block near its end, so that keys inserted in ascending order leave blocks nearly full
+    // rather than half empty.
     const keep = blockAt === this.#blocks.length - 1 ? blockSize - 16 : keys.length >> 1;
     this.#blocks.splice(blockAt + 1, 0, { keys: keys.splice(keep), values: values.splice(keep) });
   }

@@ -1,8 +1,8 @@
-/** The errors that every implementation words the same way. */
+/** Errors shared by all store implementations, so that their messages match. */
 import { ApiError, type Reason } from '../meta/api-error.ts';
 import type { Revision } from './store.ts';
 
-/** A revision is outside of what the store has. */
+/** The error for a revision that is compacted or in the future. */
 export class RevisionError extends ApiError {
   readonly #numbers: { revision: Revision; bound: Revision };
   readonly #words: (revision: Revision, bound: Revision) => string;
@@ -17,7 +17,7 @@ export class RevisionError extends ApiError {
     this.#words = words;
   }
 
-  /** The same, for who counts from another revision on. */
+  /** Returns a copy of the error with `offset` added to its revisions. */
   later(offset: Revision): RevisionError {
     const { revision, bound } = this.#numbers;
     return new RevisionError(

@@ -1,4 +1,4 @@
-/** What every event has, whatever its type. */
+/** Accessors for the key and revision of a store event, whether it is a put or a delete. */
 import type { Revision, StoreEvent } from './store.ts';
 
 export function eventKey(event: StoreEvent): string {

@@ -1,24 +1,27 @@
 /**
- * The store: one ordered map of keys to versioned values, with one revision counter over all of it.
+ * The Store interface: an ordered map of keys to versioned values, with a single revision counter.
  *
- * The semantics are etcd's. Every successful transaction that changes something makes exactly one new
- * revision; a failed one, and a delete of nothing, makes none. `memory`, `embedded` and `etcd` implement
- * this and pass one contract suite (test/api/store/contract.ts); only the API server uses it.
+ * The semantics are etcd's. Every successful transaction that changes something creates exactly one revision;
+ * a failed transaction, or a delete of a missing key, creates none. `memory`, `embedded` and `etcd` implement
+ * it and pass the same contract suite (test/api/store/contract.ts). Only the API server uses it.
  *
  * Errors are ApiErrors:
- *   Expired             the revision asked for was compacted (message names the compact revision)
- *   BadRequest          the revision asked for is in the future
- *   NotFound            the lease a put names does not exist; nothing was written
- *   RequestEntityTooLarge  a transaction over `maxValueBytes` in total; nothing was written, the connection stays good
- *   Timeout             no answer: a transaction happened 0 or 1 times. Never retried in here
- *   ServiceUnavailable  the store cannot be reached, or is closed; nothing was written
- *   InsufficientStorage disk or quota full; nothing was written
+ *   Expired                the requested revision was compacted (the message names the compact revision)
+ *   BadRequest             the requested revision is in the future
+ *   NotFound               the lease of a put does not exist; nothing was written
+ *   RequestEntityTooLarge  the transaction exceeds `maxValueBytes`; nothing was written, the connection stays usable
+ *   Timeout                no response: the transaction was applied once or not at all, and is never retried here
+ *   ServiceUnavailable     the store is unreachable or closed; nothing was written
+ *   InsufficientStorage    the disk or quota is full; nothing was written
  */
 
-/** 1.5 MiB, etcd's limit for a request: keys, values and about 100 bytes for each of them. */
+/** etcd's request size limit of 1.5 MiB. It counts keys, values and about 100 bytes of overhead for each. */
 export const maxValueBytes = 1_572_864;
 
-/** Revisions are counted in safe integers here (2^53 last 28,000 years at 10,000 a second), strings in the API. */
+/**
+ * A store revision. It is a safe integer here (2^53 lasts 28,000 years at 10,000 per second), and a string in
+ * the API.
+ */
 export type Revision = number;
 
 export interface KeyValue {
@@ -28,16 +31,16 @@ export interface KeyValue {
   modRevision: Revision;
   /** 1 on creation, +1 with every put. */
   version: number;
-  /** 0: no lease. */
+  /** The ID of the key's lease, or 0 if it has none. */
   leaseId: number;
 }
 
 export interface ListOptions {
   /** Read at this revision; default the latest. */
   revision?: Revision;
-  /** At most so many keys; default all. */
+  /** The maximum number of keys to return. Unlimited by default. */
   limit?: number;
-  /** Only keys after this one (exclusive): the last key of the page before. */
+  /** Return only keys after this one, usually the last key of the previous page. */
   after?: string;
 }
 
@@ -47,7 +50,7 @@ export interface ListResult {
   items: KeyValue[];
   /** True when keys follow after the last item. */
   more: boolean;
-  /** How many keys there are from `after` on, these included. */
+  /** The number of matching keys after `after`, including those returned. */
   count: number;
 }
 
@@ -57,7 +60,10 @@ export interface Compare {
   modRevision: Revision;
 }
 
-/** The store keeps `value` itself, not a copy: it must not be changed any more. */
+/**
+ * A put or a delete. The store retains the `value` buffer without copying it, so the caller must not modify
+ * it afterwards.
+ */
 export type Operation =
   | { type: 'put'; key: string; value: Buffer; leaseId?: number }
   | { type: 'delete'; key: string };
@@ -65,8 +71,8 @@ export type Operation =
 export interface Transaction {
   compares: readonly Compare[];
   /**
-   * Happen all at one revision when every compare holds, else not at all. No key twice, at most 10,000
-   * (etcd by default 128: start it with --max-txn-ops=10000).
+   * Applied atomically at one revision if every compare holds. Each key may appear only once, and there may
+   * be at most 10,000 operations (etcd defaults to 128; start it with --max-txn-ops=10000).
    */
   operations: readonly Operation[];
 }
@@ -86,9 +92,15 @@ export interface WatchHandler {
    * `revision` is the last one contained. The array is shared with other watchers: it must not be changed.
    */
   onEvents(events: StoreEvent[], revision: Revision): void;
-  /** Up to `revision`, nothing more has happened to the keys of this watch. Stores that learn of it only by asking do not tell. */
+  /**
+   * Reports that the watched keys have had no further changes up to `revision`. Not called by stores that
+   * would have to poll for this.
+   */
   onProgress?(revision: Revision): void;
-  /** The watch is over (Expired, or the store was closed). Called at most once; no events after it. */
+  /**
+   * Reports that the watch has ended because it expired or the store was closed. Called at most once; no
+   * events follow.
+   */
   onError(error: Error): void;
 }
 
@@ -120,13 +132,15 @@ export interface Store {
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch;
   /** Keys put with the lease are deleted when it has not been kept alive for `ttlSeconds`. Returns its id. */
   grantLease(ttlSeconds: number): Promise<number>;
-  /** False when the lease is gone. */
+  /** Renews a lease. Returns false if it no longer exists. */
   keepLeaseAlive(leaseId: number): Promise<boolean>;
   revokeLease(leaseId: number): Promise<void>;
-  /** Forgets what was superseded at or before `revision`. Idempotent. */
+  /** Discards the versions that were superseded at or before `revision`. Idempotent. */
   compact(revision: Revision): Promise<void>;
   status(): Promise<StoreStatus>;
-  /** Why it takes no more writes, and what helps, for an administrator; undefined while there is room. */
+  /**
+   * Returns a message with advice for the administrator if the store is out of space, otherwise undefined.
+   */
   shortage(): Promise<string | undefined>;
   close(): Promise<void>;
 }

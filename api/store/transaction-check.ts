@@ -1,13 +1,18 @@
-/** What is wrong with a transaction whatever the store holds. The same limits hold on every implementation. */
+/**
+ * Validates a transaction independently of the store's contents. All store implementations apply the same
+ * limits.
+ */
 import { ApiError } from '../meta/api-error.ts';
 import { maxValueBytes, type Transaction } from './store.ts';
 
-/** A transaction is one atomic step for every watcher: this keeps the step small. */
+/** Limits the size of a transaction, which every watcher must process as one atomic step. */
 export const maxOperations = 10_000;
-/** What etcd's encoding adds to a key and its value, rounded up: its limit counts that too. */
+/** The encoding overhead per key, rounded up, which counts toward etcd's request size limit. */
 const overheadBytes = 100;
 
-/** Returns the size in bytes. Throws ApiError BadRequest or RequestEntityTooLarge. */
+/**
+ * Validates a transaction and returns its size in bytes. Throws ApiError BadRequest or RequestEntityTooLarge.
+ */
 export function checkTransaction({ operations, compares }: Transaction): number {
   if (operations.length > maxOperations) {
     throw new ApiError('BadRequest', `a transaction may have at most ${maxOperations} operations`);
@@ -29,6 +34,6 @@ export function checkTransaction({ operations, compares }: Transaction): number 
   if (sizeBytes <= maxValueBytes) return sizeBytes;
   throw new ApiError(
     'RequestEntityTooLarge',
-    `a transaction of ${sizeBytes} bytes is too large: the most is ${maxValueBytes} bytes`,
+    `a transaction of ${sizeBytes} bytes is too large: the limit is ${maxValueBytes} bytes`,
   );
 }

@@ -1,8 +1,9 @@
 /**
- * Live delivery: the watchers that have caught up, and one `publish` per commit.
+ * Delivers live events to the watchers that have caught up, with one `publish` call per commit.
  *
- * Nothing is buffered here: handlers are called in place, so a watcher costs its filter and no memory.
- * Invariant: a watcher sees every revision from `next` on once, in order; `next` only grows.
+ * Handlers are called synchronously and nothing is buffered, so a watcher costs only its filtering.
+ * Invariant: a watcher sees every revision from `next` onwards exactly once, in order, and `next` only
+ * increases.
  */
 import { type ApiError, asApiError } from '../meta/api-error.ts';
 import type { Revision, StoreEvent, WatchHandler } from './store.ts';
@@ -21,7 +22,10 @@ export class Watcher {
     this.#handler = handler;
   }
 
-  /** `events` are all those of the revisions up to `last`, for whatever key; this picks its own. */
+  /**
+   * Delivers the events that match this watcher. `events` holds the events for all keys up to revision
+   * `last`.
+   */
   deliver(events: StoreEvent[], last: Revision): void {
     if (this.ended || last < this.next) return;
     const mine = this.#select(events);
@@ -30,7 +34,7 @@ export class Watcher {
       if (mine.length > 0) this.#handler.onEvents(mine, last);
       else this.#handler.onProgress?.(last);
     } catch (error) {
-      // One broken handler must not keep the commit from the others.
+      // A failing handler must not prevent delivery to other watchers.
       this.fail(asApiError(error));
     }
   }
@@ -44,7 +48,7 @@ export class Watcher {
   #select(events: StoreEvent[]): StoreEvent[] {
     const wanted = (event: StoreEvent): boolean =>
       eventRevision(event) >= this.next && eventKey(event).startsWith(this.prefix);
-    // The usual watcher wants everything, and then all of them share one array.
+    // Most watchers match every event, and can then share one array.
     return events.every(wanted) ? events : events.filter(wanted);
   }
 }

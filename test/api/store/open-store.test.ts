@@ -41,7 +41,7 @@ describe('a store address', () => {
     ['etcd://user:secret@a:1', 'is not host:port'],
     ['etcd://a:1/path', 'is not host:port'],
     ['etcd://a:1?prefx=/x', 'unknown parameter "prefx"'],
-    ['etcd://a:1?ca=x&cert=y', 'cert and key come together'],
+    ['etcd://a:1?ca=x&cert=y', 'cert and key must be specified together'],
     ['etcd://a:1?cert=y&key=z', 'need ca'],
   ])('%j is refused: %s', (url, message) => {
     expect(reasonOf(() => parseStoreAddress(url))).toMatchObject({
