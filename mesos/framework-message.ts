@@ -1,8 +1,11 @@
-/** A framework as Mesos' messages have it, to operators and to its executors. Pure. */
+/** Converts a Framework object to the Mesos FrameworkInfo message that operators and executors receive. */
 import type { Framework } from '../api/kinds/resources.ts';
 import type { FrameworkInfo } from '../client/mesos/messages.ts';
 
-/** Executors outlive the agent, whatever their framework asked for: so it always says `checkpoint`. */
+/**
+ * Returns the FrameworkInfo. `checkpoint` is always true, because executors survive an agent restart
+ * regardless of what the framework requested.
+ */
 export function frameworkInfo({ metadata, spec }: Framework): FrameworkInfo {
   const { user = '', principal, hostname, webUrl } = spec;
   return {

@@ -1,6 +1,7 @@
 /**
- * One allocation: goes through the nodes in any order, and offers all that is left of each to whoever is next (share-tree.ts)
- * and may have it. First come the roles that have less than is guaranteed to them, then all.
+ * Runs one allocation cycle: visits the nodes in random order and offers each node's remaining resources to
+ * the next eligible framework in fair-share order (share-tree.ts). Roles below their guarantee are served
+ * first, then all roles.
  */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -23,7 +24,7 @@ export interface AllocationView {
   random: Random;
   nowMs: number;
   news: News;
-  /** Of the cluster; undefined: nodes of all regions are alike. */
+  /** The cluster's region. If undefined, nodes in all regions are treated alike. */
   region: string | undefined;
 }
 
@@ -32,7 +33,7 @@ interface Seat extends Contender {
   refusals: ReturnType<Refusals['of']>;
   takesGpus: boolean;
   takesRemote: boolean;
-  /** Offers that it may have at a time. */
+  /** The maximum number of outstanding offers for this framework. */
   most: number;
 }
 
@@ -41,13 +42,13 @@ interface Choice {
   amounts: ResourceAmounts;
 }
 
-/** What a role is asked about: all of a node's room, or only towards its guarantee. */
+/** The resources to offer, and whether only roles below their guarantee are eligible. */
 interface Question {
   amounts: ResourceAmounts;
   isGuaranteed: boolean;
 }
 
-/** Makes the offers, and counts them with the nodes and frameworks they are of. */
+/** Creates the offers for one cycle and records each in the view of its node and its framework. */
 export function allocate(view: AllocationView): OfferedRoom[] {
   return new Allocation(view).run();
 }
@@ -55,9 +56,9 @@ export function allocate(view: AllocationView): OfferedRoom[] {
 class Allocation {
   readonly #view: AllocationView;
   readonly #tree: ShareTree<Seat>;
-  /** By queues, with what is offered. */
+  /** Resource usage by queue, including outstanding offers. */
   readonly #used = new Map<string, ResourceAmounts>();
-  /** Queues that have less than is guaranteed to them. */
+  /** The queues that are below their guarantee. */
   readonly #short = new Set<string>();
   readonly #offers: OfferedRoom[] = [];
 
@@ -112,7 +113,8 @@ class Allocation {
 
   #seat(framework: string, view: FrameworkView, role: string): void {
     const { refusals, patience } = this.#view;
-    // No spread: seats and refusals are read for every node, and such objects are slow to read.
+    // Avoid object spread: this object is read for every node, and objects built with spread are slow to
+    // read.
     const seat = {
       framework,
       role,
@@ -127,13 +129,13 @@ class Allocation {
     this.#tree.add(seat, view.roles.has(role) && !view.suppressed.has(role));
   }
 
-  /** Whether the role has less than is guaranteed to it. */
+  /** Returns whether the role is below its guarantee. */
   #isShort(role: string): boolean {
     const queue = this.#view.queues.get(role);
     return queue !== undefined && isBelowGuarantee(queue, this.#used.get(role)!);
   }
 
-  /** Until nothing is left of it, or nobody wants the rest. */
+  /** Offers the node's resources until none are left or no framework wants the rest. */
   #offerNode(name: string, node: NodeView, isGuaranteed: boolean): void {
     const left = node.left();
     for (let room = offerable(left); room; room = offerable(left)) {
@@ -148,7 +150,10 @@ class Allocation {
     }
   }
 
-  /** What is for some roles alone and went to nobody yet, with what all others have left of the node. */
+  /**
+   * Offers the node's remaining reserved resources to the roles that own them, together with any unreserved
+   * resources that are left.
+   */
   #offerReserved(name: string, node: NodeView): void {
     const left = node.left();
     const owners = new Set(
@@ -186,7 +191,10 @@ class Allocation {
     return choice;
   }
 
-  /** What nobody wanted of the node, if that still holds but for news. */
+  /**
+   * Returns the cached result that no framework wants these resources, if it has not expired. The caller must
+   * still check for demand changes since it was cached.
+   */
   #unwantedOf({ unwanted }: NodeView, amounts: ResourceAmounts): Unwanted | undefined {
     const holds = unwanted && unwanted.untilMs > this.#view.nowMs && covers(unwanted.amounts, amounts);
     return holds ? unwanted : undefined;
@@ -220,13 +228,14 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
-    // What is guaranteed to somebody who does not want it must not keep others from it.
+    // In the guarantee pass, skip frameworks that have repeatedly declined, so that an unused guarantee does
+    // not block other roles.
     return isGuaranteed && choiceTurn !== atOnce ? undefined : choice;
   }
 
   #offer(name: string, node: NodeView, { seat, amounts }: Choice): void {
     const { framework, role, view } = seat;
-    // All that are free go with the first offer: they are in nobody's way otherwise.
+    // A node's free ports all go into one offer, so that no port is offered twice.
     const areTaken = node.offers.size > 0 && [...node.offers].some((other) => other.ports.length > 0);
     const ports = areTaken ? [] : node.room.ports;
     const offer = { framework, role, node: name, amounts, ports };
@@ -240,7 +249,7 @@ class Allocation {
   }
 }
 
-/** What is more than the part. */
+/** Subtracts `part` from `all` for each resource, with a minimum of zero. */
 function beyond(all: ResourceAmounts, part: ResourceAmounts = {}): ResourceAmounts {
   return Object.fromEntries(
     Object.entries(all).map(([name, amount]) => [name, Math.max(0, amount - (part[name] ?? 0))]),

@@ -1,8 +1,10 @@
 /**
- * Who is offered what. It is told of nodes, frameworks and queues as they change, and shares out what is free each time
- * `allocate` is called. Pure: clock and randomness are handed in, nothing is read or written.
+ * Decides which resources are offered to which framework. The caller reports changes to nodes, frameworks and
+ * queues, and each call to `allocate` distributes the free resources. Performs no I/O; the clock and the
+ * random source are injected.
  *
- * Invariant: what is offered of a node is never more than is free there, and no room is offered twice at a time.
+ * Invariant: a node's outstanding offers never exceed its free resources, and no resource is in two offers at
+ * once.
  */
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -24,13 +26,16 @@ import { Refusals } from './refusals.ts';
 export interface AllocatorOptions {
   clock: Pick<Clock, 'monotonicMs'>;
   random: Random;
-  /** Nodes of another region are offered only to who is REGION_AWARE. Default: all are of one. */
+  /**
+   * The cluster's region. Nodes in other regions are offered only to REGION_AWARE frameworks. If unset,
+   * regions are ignored.
+   */
   region?: string;
-  /** After which an offer without an answer is void. Default: 60 s. */
+  /** The time after which an unanswered offer is rescinded. Defaults to 60 s. */
   offerTimeoutMs?: number;
 }
 
-/** Who lets offers run out has fewer for so many times as long. */
+/** How long a framework that lets offers expire is throttled, as a multiple of the offer timeout. */
 const timeoutsRemembered = 10;
 
 export class Allocator {
@@ -39,7 +44,7 @@ export class Allocator {
   readonly #nodes = new Map<string, NodeView>();
   readonly #frameworks = new Map<string, FrameworkView>();
   #queues = new Map<string, RoleTerms>();
-  /** In the order they were made, with that moment. */
+  /** The outstanding offers in creation order, each with its creation time. */
   readonly #offers = new Map<OfferedRoom, number>();
   readonly #refusals: Refusals;
   readonly #patience: Patience;
@@ -53,7 +58,7 @@ export class Allocator {
     this.#patience = new Patience(options.clock, this.#timeoutMs * timeoutsRemembered);
   }
 
-  /** As it is now. Offers that there is no room for any more are void. */
+  /** Adds or updates a node. Rescinds offers that no longer fit in its free resources. */
   setNode(name: string, room: OfferedNode): void {
     const node = this.#nodes.get(name) ?? new NodeView(room);
     node.change(room);
@@ -61,13 +66,13 @@ export class Allocator {
     for (const offer of node.withoutRoom()) this.#makeVoid(offer);
   }
 
-  /** It is gone, or nothing of it may be offered. */
+  /** Removes a node that was deleted or can no longer be offered, and rescinds its offers. */
   removeNode(name: string): void {
     for (const offer of this.#nodes.get(name)?.offers ?? []) this.#makeVoid(offer);
     if (this.#nodes.delete(name)) this.#refusals.forgetNode(name);
   }
 
-  /** A framework that has come, or has changed. What it was offered for roles it has no more is void. */
+  /** Adds or updates a framework. Rescinds its offers for roles that it no longer has. */
   setFramework(id: string, terms: FrameworkTerms): void {
     const view = this.#frameworks.get(id) ?? new FrameworkView();
     this.#frameworks.set(id, view);
@@ -76,24 +81,30 @@ export class Allocator {
     for (const offer of view.offers) if (!view.roles.has(offer.role)) this.#makeVoid(offer);
   }
 
-  /** It is gone, or nobody speaks for it. What its tasks use has to be told again when it comes back. */
+  /**
+   * Removes a framework that was deleted or has disconnected. If it reconnects, the caller must report its
+   * usage again with `setUsed`.
+   */
   removeFramework(id: string): void {
     for (const offer of this.#frameworks.get(id)?.offers ?? []) this.#makeVoid(offer);
     this.#frameworks.delete(id);
     this.#refusals.forget(id);
   }
 
-  /** All there are. */
+  /** Replaces the full list of queues. */
   setQueues(queues: readonly RoleTerms[]): void {
     this.#queues = new Map(queues.map((queue) => [queue.name, queue]));
   }
 
-  /** What the tasks of a framework have in one of its roles, all together. */
+  /** Sets the total resources that a framework's tasks use in one of its roles. */
   setUsed(framework: string, role: string, amounts: ResourceAmounts): void {
     this.#frameworks.get(framework)?.used.set(role, amounts);
   }
 
-  /** Offers all that may be offered and is not. Each counts as offered until it is given back or void. */
+  /**
+   * Creates offers for all available resources. They count as offered until the offer is returned with
+   * `giveBack` or rescinded.
+   */
   allocate(): OfferedRoom[] {
     const now = this.#options.clock.monotonicMs();
     const offers = allocate({
@@ -113,8 +124,9 @@ export class Allocator {
   }
 
   /**
-   * An offer has been answered. What is left of it can be offered to others, and to this framework after `refuseSeconds`.
-   * Where tasks were launched on it, `setNode` comes first: what they leave is what was refused.
+   * Returns an accepted or declined offer to the allocator. Its unused resources can be offered to other
+   * frameworks immediately, and to this framework after `refuseSeconds`. If tasks were launched on the offer,
+   * call `setNode` first, so that only the remainder counts as declined.
    */
   giveBack(offer: OfferedRoom, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);
@@ -122,12 +134,13 @@ export class Allocator {
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
-    // Who has launched on a part of it has not said no to the rest.
+    // Launching on part of an offer does not count as declining the rest, unless the framework set
+    // `refuseSeconds`.
     if (refuseSeconds > 0 || isWhole) this.#refusals.add(offer, left, refuseSeconds);
     if (!isWhole) this.#refusals.endRound(offer.node);
   }
 
-  /** The offers that nobody may accept any more, since this was asked last; they need not be given back. */
+  /** Returns the offers rescinded since the last call. They do not need to be passed to `giveBack`. */
   takeVoid(): OfferedRoom[] {
     this.#endUnanswered();
     const taken = this.#void;
@@ -135,7 +148,7 @@ export class Allocator {
     return taken;
   }
 
-  /** It wants offers again, also of what it has refused. Default: for all its roles. */
+  /** Resumes offers to a framework and clears its decline filters. Defaults to all of its roles. */
   revive(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);
     if (view) view.news = this.#news.add();
@@ -145,13 +158,19 @@ export class Allocator {
     }
   }
 
-  /** It wants no offers until it is revived; those it has stay. Default: for all its roles. */
+  /**
+   * Stops new offers to a framework until `revive` is called. Outstanding offers stay valid. Defaults to all
+   * of its roles.
+   */
   suppress(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);
     for (const role of roles ?? view?.roles ?? []) view?.suppressed.add(role);
   }
 
-  /** What is not answered counts as refused, so that others are asked. */
+  /**
+   * Rescinds offers that have timed out and records them as declined, so that other frameworks receive the
+   * resources.
+   */
   #endUnanswered(): void {
     const since = this.#options.clock.monotonicMs() - this.#timeoutMs;
     const late: OfferedRoom[] = [];
@@ -179,7 +198,7 @@ export class Allocator {
   }
 }
 
-/** Of each resource of the first, the smaller amount. */
+/** Returns the smaller of the two amounts for each resource in `amounts`. */
 function smallerAmounts(amounts: ResourceAmounts, others: ResourceAmounts): ResourceAmounts {
   return Object.fromEntries(
     Object.entries(amounts).map(([name, amount]) => [name, Math.min(amount, others[name] ?? 0)]),

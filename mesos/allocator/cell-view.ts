@@ -1,10 +1,13 @@
-/** What the allocator knows of nodes and frameworks, with the offers that are out. */
+/** The allocator's state for each node and framework, including their outstanding offers. */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { haveAll } from '../port-ranges.ts';
 import { covers, type FrameworkTerms, type OfferedNode, type OfferedRoom } from './offered-room.ts';
 
-/** Nobody wants so much of a node, or less, before that time; but for those there is later news about. */
+/**
+ * A cached result: until `untilMs`, no framework wants `amounts` (or less) from this node. It does not apply
+ * to frameworks whose demand changed after the sequence number `news`.
+ */
 export interface Unwanted {
   amounts: ResourceAmounts;
   untilMs: number;
@@ -15,7 +18,7 @@ export class NodeView {
   room: OfferedNode;
   unwanted: Unwanted | undefined;
   #amounts: ResourceAmounts = {};
-  /** In the order they were made. */
+  /** The node's outstanding offers, in creation order. */
   readonly offers = new Set<OfferedRoom>();
 
   constructor(room: OfferedNode) {
@@ -28,21 +31,23 @@ export class NodeView {
     this.room = room;
   }
 
-  /** What is free and not offered. */
+  /** Returns the resources that are free and not in an outstanding offer. */
   left(): ResourceAmounts {
     const left = { ...this.room.free };
     for (const { amounts } of this.offers) addAmounts(left, amounts, -1);
     return left;
   }
 
-  /** The object of before while it is as much: so what was refused is known at a glance. */
+  /**
+   * Returns the previous object if the amounts are unchanged, so that decline filters can match by identity.
+   */
   asBefore(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
     if (!isSame) this.#amounts = amounts;
     return this.#amounts;
   }
 
-  /** Those that there is no room for any more, beside the ones before them. */
+  /** Returns the offers that no longer fit on the node. Older offers take precedence. */
   withoutRoom(): OfferedRoom[] {
     const left = { ...this.room.free };
     return [...this.offers].filter(({ amounts, ports }) => {
@@ -57,21 +62,24 @@ export class FrameworkView {
   roles: ReadonlySet<string> = new Set();
   capabilities: ReadonlySet<string> = new Set();
   suppressed = new Set<string>();
-  /** By role: what its tasks have, and how many offers were made. */
+  /**
+   * By role: the resources that the framework's tasks use (`used`) and the number of offers made so far
+   * (`made`).
+   */
   readonly used = new Map<string, ResourceAmounts>();
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedRoom>();
-  /** The last about it. */
+  /** The sequence number of the framework's latest demand change (see `DemandChanges`). */
   news = 0;
 
-  /** What its scheduler says of it now. */
+  /** Applies the roles and capabilities that the framework's scheduler currently specifies. */
   change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkTerms): void {
     this.roles = new Set(roles);
     this.capabilities = new Set(capabilities);
     this.suppressed = new Set(suppressedRoles);
   }
 
-  /** With what it is offered. */
+  /** Returns the framework's usage in a role, including outstanding offers. */
   usedIn(role: string): ResourceAmounts {
     const used = { ...this.used.get(role) };
     for (const offer of this.offers) if (offer.role === role) addAmounts(used, offer.amounts);

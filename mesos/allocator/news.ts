@@ -1,25 +1,32 @@
-/** Which frameworks may want what nobody wanted before: only they are asked again about nodes that all have refused. */
+/**
+ * Assigns sequence numbers to changes that may make a framework want resources it did not want before. The
+ * allocator reconsiders a node that all frameworks declined only for the frameworks affected by such a
+ * change.
+ */
 export class News {
   #count = 0;
   readonly #ofQueues = new Map<string, number>();
   #limits: ReadonlyMap<string, ReadonlyMap<string, number>> = new Map();
 
-  /** Grows with each piece of news. */
+  /** The sequence number of the latest change. */
   get count(): number {
     return this.#count;
   }
 
-  /** The number of a new one. */
+  /** Records a change and returns its sequence number. */
   add(): number {
     return ++this.#count;
   }
 
-  /** The number of the last one about the queue. */
+  /** Returns the sequence number of the queue's latest change. */
   of(queue: string): number {
     return this.#ofQueues.get(queue) ?? 0;
   }
 
-  /** What the limits of queues leave, by resource. */
+  /**
+   * Sets the headroom under each queue's limit, by resource, and records a change for each queue whose
+   * headroom grew.
+   */
   setLimits(limits: ReadonlyMap<string, ReadonlyMap<string, number>>): void {
     for (const [queue, before] of this.#limits) {
       const now = limits.get(queue);

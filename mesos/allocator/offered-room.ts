@@ -1,16 +1,19 @@
-/** What the allocator is told and what it answers. Pure. */
+/** The allocator's input and output types. */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Range } from '../../client/mesos/messages.ts';
 import type { NodeRoom } from '../node-room.ts';
 
-/** Where it is, as its labels say, beside what it has. Its GPUs are among `total`. */
+/** A node's resources, with the region and zone from its labels. `total` includes its GPUs. */
 export interface OfferedNode extends NodeRoom {
   region?: string;
   zone?: string;
 }
 
-/** Room on a node for a framework. The object itself is the offer: it is what is given back. */
+/**
+ * Resources on a node that are offered to a framework. Offers are compared by identity, so pass this same
+ * object to `giveBack`.
+ */
 export interface OfferedRoom {
   readonly framework: string;
   readonly role: string;
@@ -21,27 +24,30 @@ export interface OfferedRoom {
 
 export interface FrameworkTerms {
   roles: readonly string[];
-  /** Of those, the ones it wants no offers for. */
+  /** The subset of `roles` for which the framework wants no offers. */
   suppressedRoles?: readonly string[];
-  /** In Mesos' words, such as GPU_RESOURCES. */
+  /** Mesos capability names, such as GPU_RESOURCES. */
   capabilities?: readonly string[];
 }
 
-/** Of a queue, which is the role of the same name. */
+/** The allocation policy of a queue. A queue corresponds to the Mesos role of the same name. */
 export interface RoleTerms {
   name: string;
   weight: number;
   guaranteed: ResourceAmounts;
-  /** The most that its jobs and frameworks may have together. */
+  /** The maximum resources that the queue's jobs and frameworks may use in total. */
   limit: ResourceAmounts;
-  /** What it counts of them, as its status says. */
+  /** The total usage of the queue's jobs and frameworks, from the queue's status. */
   used?: ResourceAmounts;
 }
 
-/** Those that Mesos has a name for; of the rest, such as pods, there only has to be enough. */
+/**
+ * The resources that have a Mesos name and appear in offers. Others, such as `pods`, only need to be
+ * available.
+ */
 export const offeredResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage', gpuMilli];
 
-/** Whether there is enough of each. */
+/** Returns whether `all` has at least as much of every resource as `part`. */
 export function covers(all: ResourceAmounts, part: ResourceAmounts): boolean {
   if (all === part) return true;
   for (const name in part) if (part[name]! > (all[name] ?? 0)) return false;

@@ -1,6 +1,7 @@
 /**
- * Frameworks that let offers run out, and keep them from others so: for a while they have only half as many at a time as
- * they had then, and half of that when they do it again.
+ * Throttles frameworks that let offers expire, because they withhold resources from other frameworks. For a
+ * limited time such a framework may hold only half as many offers as it held then. Each further timeout
+ * halves the limit again.
  */
 import type { Clock } from '../../lib/clock.ts';
 
@@ -14,13 +15,16 @@ export class Patience {
   readonly #forMs: number;
   readonly #limits = new Map<string, Limit>();
 
-  /** `forMs`: how long it is remembered. */
+  /** `forMs` is how long a limit stays in effect. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, forMs: number) {
     this.#clock = clock;
     this.#forMs = forMs;
   }
 
-  /** `held`: so many offers it had when some of them ran out. */
+  /**
+   * Halves the framework's offer limit. `held` is the number of offers that it held when some of them
+   * expired.
+   */
   lose(framework: string, held: number): void {
     for (const [other, { untilMs }] of this.#limits)
       if (untilMs <= this.#clock.monotonicMs()) this.#limits.delete(other);
@@ -28,7 +32,7 @@ export class Patience {
     this.#limits.set(framework, { most, untilMs: this.#clock.monotonicMs() + this.#forMs });
   }
 
-  /** Offers that it may have at a time. */
+  /** Returns the maximum number of outstanding offers for the framework. */
   most(framework: string): number {
     const limit = this.#limits.get(framework);
     return limit && limit.untilMs > this.#clock.monotonicMs() ? limit.most : Number.POSITIVE_INFINITY;

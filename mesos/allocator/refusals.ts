@@ -1,9 +1,10 @@
 /**
- * What frameworks have refused, by role and node, and until when they are not asked again. An offer that has no more than a
- * refused one stays refused; one that has more of anything is made.
+ * Decline filters: the resources that each framework has declined, by role and node, and when each filter
+ * expires. A filter blocks offers that are no larger than the declined one. An offer with more of any
+ * resource passes.
  *
- * Who has refused twice comes after others from then on, until somebody has launched there: otherwise frameworks that have
- * least and want nothing would pass the room round among themselves for good.
+ * A framework that has declined a node twice is ranked after the others until a task is launched on that
+ * node. Otherwise idle frameworks with the lowest shares would pass the resources among themselves forever.
  */
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -13,27 +14,30 @@ import { covers, type OfferedRoom } from './offered-room.ts';
 interface Refusal {
   amounts: ResourceAmounts;
   untilMs: number;
-  /** Of the allocation before it: however short its time, it holds for one. */
+  /**
+   * The allocation cycle in which the filter was added. The filter lasts for that cycle, however short its
+   * timeout.
+   */
   cycle: number;
 }
 
 interface Refused extends Refusal {
-  /** Since somebody has launched there. */
+  /** The number of declines since a task was last launched on the node. */
   times: number;
-  /** Of other amounts, whose time is not over. */
+  /** Earlier filters, for other amounts, that have not expired. */
   before: Refusal[];
 }
 
-/** Of one framework in one role, by node. */
+/** The filters of one framework in one role, by node name. */
 type ByNode = Map<string, Refused>;
 
-/** When a framework is asked: first of all, or after the others and those with a lower number. */
+/** A framework's rank for offers of a node. Lower ranks are served first, and 0 means no penalty. */
 export type Turn = number;
 export const atOnce: Turn = 0;
 
 export class Refusals {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** By framework, then role. */
+  /** The filters by framework ID, then by role. */
   readonly #all = new Map<string, Map<string, ByNode>>();
   #cycle = 1;
 
@@ -55,13 +59,15 @@ export class Refusals {
     nodes.set(node, { amounts, untilMs, cycle: last.cycle, times: (known?.times ?? 0) + 1, before });
   }
 
-  /** It has let the offer run out: others go first at once. */
+  /**
+   * Records an expired offer as two declines, so that other frameworks immediately rank ahead of this one.
+   */
   addUnanswered(offer: OfferedRoom, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
     this.add(offer, amounts, 0);
   }
 
-  /** Those of a framework in a role, to ask about many nodes. */
+  /** Returns the filters of a framework in a role, for repeated lookups across nodes. */
   of(framework: string, role: string): ByNode {
     const roles = this.#all.get(framework) ?? new Map<string, ByNode>();
     const nodes: ByNode = roles.get(role) ?? new Map();
@@ -69,7 +75,7 @@ export class Refusals {
     return nodes;
   }
 
-  /** Until when so much of the node is refused; 0: it is not. */
+  /** Returns the time until which these resources of the node are filtered, or 0 if no filter applies. */
   untilMs(nodes: ByNode, node: string, amounts: ResourceAmounts): number {
     const refused = nodes.get(node);
     if (!refused) return 0;
@@ -80,18 +86,18 @@ export class Refusals {
     return untilMs;
   }
 
-  /** Of who does not refuse it now. */
+  /** Returns the rank of a framework that has no active filter for these resources. */
   turn(nodes: ByNode, node: string, amounts: ResourceAmounts): Turn {
     const refused = nodes.get(node);
     return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : atOnce;
   }
 
-  /** An allocation is over. */
+  /** Marks the end of an allocation cycle. */
   endCycle(): void {
     this.#cycle++;
   }
 
-  /** Somebody has launched there. */
+  /** Resets the decline counts for a node after a task was launched on it. */
   endRound(node: string): void {
     for (const roles of this.#all.values()) {
       for (const nodes of roles.values()) {
@@ -101,7 +107,7 @@ export class Refusals {
     }
   }
 
-  /** Without `role`: all that the framework has refused. */
+  /** Clears a framework's filters for one role, or for all roles if `role` is omitted. */
   forget(framework: string, role?: string): void {
     if (role === undefined) this.#all.delete(framework);
     else this.#all.get(framework)?.get(role)?.clear();
@@ -111,7 +117,7 @@ export class Refusals {
     for (const roles of this.#all.values()) for (const nodes of roles.values()) nodes.delete(node);
   }
 
-  /** 0 when its time is over. */
+  /** Returns the filter's expiry time, or 0 if it has expired. */
   #untilMs({ untilMs, cycle }: Refusal, now: number): number {
     return untilMs > now || cycle === this.#cycle ? untilMs : 0;
   }

@@ -1,19 +1,25 @@
-/** What queues say of roles: how much of a node may go to one, and whether it has less than is guaranteed to it. Pure. */
+/**
+ * Pure functions that apply queue policy to Mesos roles: how much of a node a role may be offered, and
+ * whether the role is below its guarantee.
+ */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import { offeredResources, type RoleTerms } from './offered-room.ts';
 
-/** Less than this of both is not worth an offer: 0.01 CPU and 32 MiB. */
+/** The minimum offer size. An offer needs at least 0.01 CPU or 32 MiB of memory. */
 const least: ResourceAmounts = { cpu: 10, memory: 32 * 1024 ** 2 };
-/** Without any of these, no task runs. */
+/** The resources that every task needs. */
 const essential = Object.keys(least);
 
-/** Of `research/crawl` it is `research`: the parts of a queue share what it has. */
+/**
+ * Returns the queue for a role, such as `research` for `research/crawl`. Subroles share their queue's
+ * resources.
+ */
 export function queueOf(role: string): string {
   const end = role.indexOf('/');
   return end < 0 ? role : role.slice(0, end);
 }
 
-/** Of what is left of a node, what can be offered; undefined when it is too little. */
+/** Returns the part of a node's remaining resources that can be offered, or undefined if it is too small. */
 export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
   if ((left['pods'] ?? 1) < 1) return undefined;
   const amounts: ResourceAmounts = {};
@@ -21,7 +27,10 @@ export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
   return isWorthIt(amounts) ? amounts : undefined;
 }
 
-/** As much of it as the limit leaves to somebody who has so much; undefined when that is too little. */
+/**
+ * Caps `amounts` at what the queue's limit allows, given its current usage. Returns undefined if the result
+ * is too small to offer.
+ */
 export function withinLimit(
   amounts: ResourceAmounts,
   { limit }: RoleTerms,
@@ -36,7 +45,10 @@ export function withinLimit(
   return within === amounts || isWorthIt(within) ? within : undefined;
 }
 
-/** Whether a task more could still be one that is guaranteed: when one resource is used up, none can. */
+/**
+ * Returns whether another task could still fit in the queue's guarantee. This is false once any guaranteed
+ * resource is used up.
+ */
 export function isBelowGuarantee({ guaranteed }: RoleTerms, used: ResourceAmounts): boolean {
   const names = Object.keys(guaranteed);
   return names.length > 0 && names.every((name) => (used[name] ?? 0) < guaranteed[name]!);

@@ -1,7 +1,8 @@
 /**
- * Who is next: roles and the frameworks in them, by weighted dominant shares (DRF, NSDI'11). A role is a branch; it shares
- * what it gets among the roles below it and the frameworks of its own, which count as one beside those. The order is that
- * of shares, then of how many offers each was made, then of names: so who has as much is asked in turn.
+ * Orders roles and their frameworks by weighted Dominant Resource Fairness (DRF, NSDI'11). Each role is a
+ * branch that divides its share among its subroles and its own frameworks, which together count as one child.
+ * Siblings are sorted by share, then by number of offers received, then by name, so equal shares are served
+ * round-robin.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -9,9 +10,9 @@ import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 export interface Contender {
   readonly framework: string;
   readonly role: string;
-  /** With what it is offered. */
+  /** The framework's usage in this role, including outstanding offers. */
   readonly used: ResourceAmounts;
-  /** So many were made so far. */
+  /** The number of offers made to the framework in this role so far. */
   readonly offers: number;
 }
 
@@ -22,13 +23,13 @@ interface Branch<Leaf> {
   offers: number;
   share: number;
   parent: Branch<Leaf> | undefined;
-  /** In order from the first `first` on. */
+  /** The child branches, kept sorted after the first call to `first()`. */
   branches: Branch<Leaf>[];
   byName: Map<string, Branch<Leaf>>;
   leaf: Leaf | undefined;
 }
 
-/** The frameworks of a role itself, beside the roles below it. */
+/** The name of the virtual child that holds a role's own frameworks, as a sibling of its subroles. */
 const own = '.';
 
 export class ShareTree<Leaf extends Contender> {
@@ -38,13 +39,16 @@ export class ShareTree<Leaf extends Contender> {
   readonly #homes = new Map<Leaf, Branch<Leaf>>();
   #isSorted = false;
 
-  /** `total`: what all nodes have. */
+  /** `total` is the combined capacity of all nodes. */
   constructor(total: ResourceAmounts, weightOf: (role: string) => number = () => 1) {
     this.#total = total;
     this.#weightOf = weightOf;
   }
 
-  /** `isAsked`: otherwise it only counts as far as it uses something. */
+  /**
+   * Adds a framework. If `isAsked` is false, it receives no offers, but its usage still counts toward its
+   * role.
+   */
   add(leaf: Leaf, isAsked = true): void {
     let branch = this.#child(this.#branchOf(leaf.role), own, 1);
     if (isAsked) {
@@ -55,17 +59,20 @@ export class ShareTree<Leaf extends Contender> {
     charge(branch, leaf.used, leaf.offers);
   }
 
-  /** What others than frameworks have of a role. */
+  /** Adds usage that does not come from a framework, such as that of native jobs, to a role. */
   addUse(role: string, amounts: ResourceAmounts): void {
     charge(this.#find(role), amounts, 0);
   }
 
-  /** By the role and those below it; the same object as long as the tree is there. */
+  /**
+   * Returns the usage of a role and its subroles. The object is updated in place for the lifetime of the
+   * tree.
+   */
   usedBy(role: string): ResourceAmounts {
     return this.#find(role)?.used ?? {};
   }
 
-  /** The leaf was made an offer of so much. */
+  /** Charges an offer to the leaf and its ancestors, and re-sorts them. */
   offered(leaf: Leaf, amounts: ResourceAmounts): void {
     let branch = this.#homes.get(leaf);
     charge(branch, amounts, 1);
@@ -75,7 +82,10 @@ export class ShareTree<Leaf extends Contender> {
     }
   }
 
-  /** Shows each in turn, until one is taken. `isOpen`: whether to look into a role that is part of no other. */
+  /**
+   * Visits the leaves in fair-share order and returns the first that `isTaken` accepts. Skips top-level roles
+   * for which `isOpen` returns false.
+   */
   first(isTaken: (leaf: Leaf) => boolean, isOpen: (role: string) => boolean = () => true): Leaf | undefined {
     if (!this.#isSorted) this.#sort(this.#root);
     this.#isSorted = true;
@@ -125,7 +135,10 @@ export class ShareTree<Leaf extends Contender> {
   }
 }
 
-/** All have the same fields from the start, so that walking them stays fast. */
+/**
+ * Creates a branch with every field set, so that all branches have the same object shape and traversal stays
+ * fast.
+ */
 function newBranch<Leaf>(name: string, weight: number, parent?: Branch<Leaf>): Branch<Leaf> {
   return {
     name,
@@ -162,7 +175,7 @@ function inTurn(left: Ranked, right: Ranked): number {
   return left.share - right.share || left.offers - right.offers || (left.name < right.name ? -1 : 1);
 }
 
-/** To its place among the others, which are in order. Who gets something never comes earlier than before. */
+/** Moves an item back to its sorted position. Receiving an offer never moves an item forward. */
 function moveBack<Item extends Ranked>(items: Item[], item: Item): void {
   let at = items.indexOf(item);
   for (; at + 1 < items.length && inTurn(items[at + 1]!, item) < 0; at++) items[at] = items[at + 1]!;

@@ -1,6 +1,7 @@
 /**
- * Who may call the master, which acts with the permissions of the user who started it. Without credentials it accepts only
- * that user's processes on this machine, and only under a loopback host name, which keeps out web pages in their browser.
+ * Access control for the master, which acts with the permissions of the user who started it. Without
+ * credentials, it accepts only that user's processes on this machine, and only with a loopback Host header,
+ * which blocks requests from web pages in the user's browser.
  */
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -14,37 +15,48 @@ export interface ListenAddress {
   port: number;
 }
 
-/** `127.0.0.1:5050`, `[::1]:5050`. Throws ApiError BadRequest. */
+/**
+ * Parses an address such as `127.0.0.1:5050` or `[::1]:5050`. Throws ApiError BadRequest if it is invalid.
+ */
 export function parseListenAddress(text: string): ListenAddress {
   const [, bracketed, plain, digits = ''] = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? '';
   if (isIP(host === 'localhost' ? '127.0.0.1' : host) === 0 || Number(digits) > 65_535)
     throw new ApiError(
       'BadRequest',
-      `--listen ${JSON.stringify(text)}: want an address and a port, such as 127.0.0.1:5050`,
+      `invalid --listen ${JSON.stringify(text)}: expected an IP address and a port, such as 127.0.0.1:5050`,
     );
   return { host, port: Number(digits) };
 }
 
-/** Mesos' format: JSON, or a principal and its secret in each line. Throws ApiError BadRequest. */
+/**
+ * Parses a Mesos credentials file: JSON, or one principal and secret per line. Throws ApiError BadRequest if
+ * it is invalid.
+ */
 export function parseCredentials(text: string): ReadonlyMap<string, string> {
   const pairs = text.trimStart().startsWith('{') ? fromJson(text) : fromLines(text);
   const isWhole = pairs.every(([principal, secret]) => principal && secret && !principal.includes(':'));
   if (pairs.length > 0 && isWhole) return new Map(pairs as [string, string][]);
   throw new ApiError(
     'BadRequest',
-    '--credentials: want a principal and a secret in each line, or {"credentials": [{"principal": …, "secret": …}]}',
+    'invalid --credentials file: expected a principal and a secret on each line, or {"credentials": [{"principal": …, "secret": …}]}',
   );
 }
 
-/** Gives the principal, or throws Refusal. Without credentials, nobody has one. */
+/**
+ * Returns an authenticator that returns the caller's principal or throws MesosHttpError. Without credentials,
+ * the principal is undefined.
+ */
 export function admission(
   credentials: ReadonlyMap<string, string> | undefined,
 ): (headers: MesosRequest['headers']) => string | undefined {
   return credentials ? (headers) => loggedIn(headers, credentials) : onlyHere;
 }
 
-/** For a master without credentials. Rejects with Refusal for tasks and other users, who share the loopback address. */
+/**
+ * Returns the connection check for a master without credentials. It rejects with MesosHttpError for tasks and
+ * other users, which can also reach the loopback address.
+ */
 export function operatorOnly(): (socket: Socket) => Promise<void> {
   const callers = new LocalCallers();
   return async (socket) => {
@@ -71,7 +83,10 @@ function loggedIn(
 
 function onlyHere({ host = '', origin }: MesosRequest['headers']): undefined {
   if (isLoopback(host) && origin === undefined) return undefined;
-  throw new Refusal(403, 'only programs on this machine may speak to this master, and no pages of a browser');
+  throw new Refusal(
+    403,
+    'without --credentials, this master accepts only requests to a loopback address, and none from web pages',
+  );
 }
 
 function fromLines(text: string): (string | undefined)[][] {

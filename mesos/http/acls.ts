@@ -1,12 +1,14 @@
-/** Which principals may use which roles, in Mesos' format of ACLs: the first rule that is about the request decides. */
+/**
+ * Parses Mesos ACLs, which specify the roles that each principal may use. The first matching rule decides.
+ */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { isJsonObject } from '../../lib/json.ts';
 
-/** Whether a framework of this principal may have offers for the role. */
+/** Returns whether a framework with this principal may receive offers for the role. */
 export type RoleAccess = (principal: string | undefined, role: string) => boolean;
 
-/** Names, or all of them, or none. */
+/** The principals or roles that a rule applies to: a list of names, ANY or NONE. */
 type Entity = readonly string[] | 'ANY' | 'NONE';
 
 interface Rule {
@@ -14,20 +16,21 @@ interface Rule {
   roles: Entity;
 }
 
-/** Rules for anything else would be expected to hold, and would not. */
+/** The supported ACL fields. Others are rejected, so that no rule is silently ignored. */
 const known = ['register_frameworks', 'permissive'];
 
-/** Throws ApiError BadRequest with the place that is wrong. */
+/** Parses an ACL file. Throws ApiError BadRequest with the path of the invalid field. */
 export function parseAcls(text: string): RoleAccess {
   const given = readJson(text);
   const foreign = Object.keys(given).find((name) => !known.includes(name));
-  if (foreign !== undefined) throw wrong(foreign, `is not supported; ${known.join(' and ')} are`);
+  if (foreign !== undefined)
+    throw wrong(foreign, `unsupported field; only ${known.join(' and ')} are supported`);
   const { register_frameworks: written = [], permissive = true } = given;
-  if (typeof permissive !== 'boolean') throw wrong('permissive', 'want true or false');
-  if (!Array.isArray(written)) throw wrong('register_frameworks', 'want a list');
+  if (typeof permissive !== 'boolean') throw wrong('permissive', 'must be true or false');
+  if (!Array.isArray(written)) throw wrong('register_frameworks', 'must be a list');
   const rules = written.map((rule, at): Rule => {
     const path = `register_frameworks[${at}]`;
-    if (!isJsonObject(rule)) throw wrong(path, 'want principals and roles');
+    if (!isJsonObject(rule)) throw wrong(path, 'must be an object with principals and roles');
     return {
       principals: entityOf(rule['principals'], `${path}.principals`),
       roles: entityOf(rule['roles'], `${path}.roles`),
@@ -50,7 +53,7 @@ function entityOf(given: unknown, path: string): Entity {
   if (values === undefined && (type === 'ANY' || type === 'NONE')) return type;
   const isList = Array.isArray(values) && values.every((value) => typeof value === 'string');
   if (isList && (type === undefined || type === 'SOME')) return values;
-  throw wrong(path, 'want {"values": ["name", …]}, {"type": "ANY"} or {"type": "NONE"}');
+  throw wrong(path, 'must be {"values": ["name", …]}, {"type": "ANY"} or {"type": "NONE"}');
 }
 
 function readJson(text: string): Record<string, unknown> {
@@ -61,7 +64,7 @@ function readJson(text: string): Record<string, unknown> {
     throw wrong('', messageOf(error));
   }
   if (isJsonObject(given)) return given;
-  throw wrong('', 'want an object with register_frameworks');
+  throw wrong('', 'expected a JSON object with a register_frameworks field');
 }
 
 function wrong(path: string, why: string): ApiError {

@@ -1,39 +1,44 @@
-/** Requests and answers of Mesos' API, apart from sockets: so that all of it can be tested without any. */
+/**
+ * Request and response types for the Mesos API. They are independent of sockets, so handlers can be tested
+ * without a network.
+ */
 
 export interface MesosRequest {
   method: string;
-  /** Without the query. */
+  /** The URL path, without the query string. */
   path: string;
   query?: URLSearchParams;
-  /** Names in lower case. */
+  /** The request headers, with lowercase names. */
   headers: Readonly<Record<string, string | undefined>>;
   body: Buffer;
-  /** As whom the caller has logged in; undefined where nobody has to. */
+  /** The authenticated principal. Undefined if the master does not require authentication. */
   principal?: string;
 }
 
 export interface MesosAnswer {
   status: number;
   headers?: Readonly<Record<string, string>>;
-  /** A stream goes on until either side ends it. */
+  /** The response body. A stream stays open until either side closes it. */
   body?: string | Buffer | AnswerStream;
 }
 
-/** What is written to a caller who stays. */
+/** A streaming response body. */
 export interface AnswerStream {
-  /** Called once, when the head of the answer is out. */
+  /** Called once, after the response headers have been sent. */
   connect(connection: Connection): void;
 }
 
 export interface Connection {
   write(record: Buffer): void;
-  /** After what was written before. */
+  /** Closes the connection after pending writes are flushed. */
   end(): void;
-  /** Calls back once, when the connection is over for whatever reason; at once if it is already. */
+  /**
+   * Calls `closed` once when the connection closes for any reason, or immediately if it is already closed.
+   */
   onClose(closed: () => void): void;
 }
 
-/** An answer that is no success: Mesos' status code, and its text for people. */
+/** An HTTP error response, with the status code that Mesos uses and a human-readable message. */
 export class Refusal extends Error {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;

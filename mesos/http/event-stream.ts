@@ -1,4 +1,6 @@
-/** The answer to SUBSCRIBE: events as records, for as long as both sides hold the connection. */
+/**
+ * The response to SUBSCRIBE: a RecordIO stream of events that lasts until either side closes the connection.
+ */
 import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { EventStream } from '../master/session.ts';
@@ -7,7 +9,7 @@ import type { AnswerStream, Connection } from './answer.ts';
 export class RecordStream implements EventStream, AnswerStream {
   readonly id: string;
   readonly #encode: (event: SchedulerEvent) => Buffer;
-  /** Until there is a connection, what is to be written waits here. */
+  /** Records that are buffered until the connection is attached. */
   #waiting: Buffer[] = [];
   #connection: Connection | undefined;
   #isOver = false;

@@ -1,4 +1,4 @@
-/** In which of Mesos' two codings a message comes, and in which its sender wants to be answered. */
+/** Content negotiation between Mesos' two encodings, JSON and protobuf, for requests and responses. */
 import { type Coding, codings } from '../../client/mesos/wire.ts';
 import { type MesosRequest, Refusal } from './answer.ts';
 
@@ -10,7 +10,7 @@ export function codingOf({ headers }: MesosRequest): Coding {
   throw new Refusal(415, `Expecting 'Content-Type' of ${codings.join(' or ')}`);
 }
 
-/** The first of ours that is allowed; who says nothing takes anything. */
+/** Returns the first supported encoding that the Accept header allows. A missing header allows any. */
 export function acceptedCoding({ headers }: MesosRequest): Coding {
   const ranges = (headers['accept'] ?? '*/*').split(',').map(essence);
   const coding = codings.find((type) =>
@@ -21,7 +21,7 @@ export function acceptedCoding({ headers }: MesosRequest): Coding {
   throw new Refusal(406, `Expecting 'Accept' to allow ${types.reverse().join(' or ')}`);
 }
 
-/** Without parameters: `application/json; charset=utf-8` is JSON. */
+/** Strips the parameters from a media type: `application/json; charset=utf-8` becomes `application/json`. */
 function essence(type: string): string {
   return (type.split(';', 1)[0] ?? '').trim().toLowerCase();
 }

@@ -1,7 +1,7 @@
-/** What must be there in a scheduler's call for it to be taken. Pure. */
+/** Validates that a scheduler call has its required fields. */
 import type { SchedulerCall } from '../../client/mesos/messages.ts';
 
-/** By type: the message that says more, where there is one. */
+/** The field that holds the payload of each call type, or undefined if no payload is required. */
 const parts: Readonly<Record<string, keyof SchedulerCall | undefined>> = {
   SUBSCRIBE: 'subscribe',
   TEARDOWN: undefined,
@@ -18,16 +18,17 @@ const parts: Readonly<Record<string, keyof SchedulerCall | undefined>> = {
   ACKNOWLEDGE_OPERATION_STATUS: 'acknowledge_operation_status',
   RECONCILE_OPERATIONS: 'reconcile_operations',
   MESSAGE: 'message',
-  // The one client that makes this call puts its requests elsewhere, and nobody reads them.
+  // The only known client that sends REQUEST puts the payload in another field, and the master ignores it
+  // anyway.
   REQUEST: undefined,
   UPDATE_FRAMEWORK: 'update_framework',
 };
 
-/** Undefined when it is fine; otherwise Mesos' words for what is wrong. */
+/** Returns the Mesos error message for an invalid call, or undefined if the call is valid. */
 export function schedulerCallProblem(call: SchedulerCall, principal?: string): string | undefined {
   const { type, framework_id, subscribe = call.update_framework } = call;
   if (type === undefined) return "Expecting 'type' to be present";
-  if (!Object.hasOwn(parts, type)) return `the call ${type} is not known here`;
+  if (!Object.hasOwn(parts, type)) return `unsupported call type ${type}`;
   const part = parts[type];
   if (part !== undefined && call[part] === undefined) return `Expecting '${part}' to be present`;
   if (!subscribe) return framework_id ? undefined : "Expecting 'framework_id' to be present";

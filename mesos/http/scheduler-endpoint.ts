@@ -1,6 +1,7 @@
 /**
- * `POST /api/v1/scheduler`: what a scheduler says. Reads the call, checks that it may be made, and hands it to the master.
- * What comes of it is told on the scheduler's stream of events, so the answer says only that the call was understood.
+ * Handles `POST /api/v1/scheduler`: decodes and validates a scheduler's call and passes it to the master.
+ * Results are delivered on the scheduler's event stream, so the response only confirms that the call was
+ * accepted.
  */
 import { randomUUID } from 'node:crypto';
 import { asApiError } from '../../api/meta/api-error.ts';
@@ -79,7 +80,7 @@ function take(
   return { status: 202 };
 }
 
-/** The only call that is answered when it is done. */
+/** Handles UPDATE_FRAMEWORK, the only call whose response waits for the result. */
 async function update(
   session: Session,
   call: NonNullable<SchedulerCall['update_framework']>,

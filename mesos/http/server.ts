@@ -12,13 +12,13 @@ import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from '.
 export interface ServerOptions {
   host: string;
   port: number;
-  /** Without it, plain HTTP. */
+  /** The TLS certificate and key. If unset, the server uses plain HTTP. */
   tls?: { cert: Buffer; key: Buffer };
-  /** Rejects with Refusal for a connection that may ask nothing. */
+  /** Rejects with MesosHttpError if the connection is not allowed to make requests. */
   admitConnection?: (socket: Socket) => Promise<void>;
-  /** Who asks; throws Refusal when it may not. */
+  /** Authenticates a request and returns its principal. Throws MesosHttpError if access is denied. */
   admit: (headers: MesosRequest['headers']) => string | undefined;
-  /** Never rejects. */
+  /** Handles a request. Never rejects. */
   answer: (request: MesosRequest) => Promise<MesosAnswer>;
 }
 
@@ -28,7 +28,7 @@ export interface MesosServer {
 }
 
 const maxBodyBytes = 32 * 1024 ** 2;
-/** Who reads so much slower than it is told has gone. */
+/** A streaming client with more than this many unread bytes is disconnected. */
 const maxUnreadBytes = 64 * 1024 ** 2;
 const headersTimeoutMs = 60_000;
 const requestTimeoutMs = 300_000;
@@ -49,7 +49,7 @@ export async function listen(options: ServerOptions): Promise<MesosServer> {
   try {
     return { port: await listenOn(server, { host, port }), close: () => server.close() };
   } catch (error) {
-    throw new ApiError('Conflict', `${host}:${port} cannot be listened on: ${messageOf(error)}`, {}, error);
+    throw new ApiError('Conflict', `cannot listen on ${host}:${port}: ${messageOf(error)}`, {}, error);
   }
 }
 
@@ -92,7 +92,9 @@ function headersOf({ headers }: IncomingMessage): MesosRequest['headers'] {
 function refusalOf(error: unknown): Refusal | undefined {
   if (error instanceof Refusal) return error;
   const isTooLarge = Object(error).code === 'FST_ERR_CTP_BODY_TOO_LARGE';
-  return isTooLarge ? new Refusal(413, `the body is longer than ${maxBodyBytes} bytes`) : undefined;
+  return isTooLarge
+    ? new Refusal(413, `the request body exceeds the limit of ${maxBodyBytes} bytes`)
+    : undefined;
 }
 
 function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosAnswer): HttpReply {
@@ -114,7 +116,7 @@ function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosAnswer
 function connectionOf(response: ServerResponse): Connection {
   return {
     write: (record) => {
-      // Each record is a chunk of its own: there are clients that take chunks for records.
+      // Write each record as its own HTTP chunk, because some clients treat each chunk as one record.
       response.write(record);
       if (response.writableLength > maxUnreadBytes) response.destroy();
     },

@@ -1,4 +1,7 @@
-/** Takes the offers that a scheduler names, all or none of them: its tasks are launched on one node, for one role. */
+/**
+ * Claims the offers that a scheduler lists in an ACCEPT call. They are used all together or not at all, and
+ * must be for one node and one role.
+ */
 import type { Value } from '../../client/mesos/messages.ts';
 import type { OfferedRoom } from '../allocator/offered-room.ts';
 import type { Offers } from '../master/offers.ts';
@@ -6,7 +9,9 @@ import type { Session } from '../master/session.ts';
 
 export interface AcceptedOffers {
   rooms: OfferedRoom[];
-  /** Mesos' words for why they are of no use. Whoever holds the rooms gives them back all the same. */
+  /**
+   * The Mesos error message if the offers are invalid. The caller must still return `rooms` to the allocator.
+   */
   problem?: string;
 }
 

@@ -1,8 +1,10 @@
 /**
- * Launches what a scheduler accepted its offers for: the tasks are made on their nodes, in the transaction that checks that
- * there is room (docs/design/0014). Whoever loses the race hears that the task was dropped.
+ * Launches the tasks of accepted offers. Each task is created on its node in the transaction that checks the
+ * node's capacity (docs/design/0014). If the task loses a race for the capacity, its scheduler is told that
+ * it was dropped.
  *
- * Invariant: a task that was made is bound or told to be dropped, whatever fails or dies in between; never both.
+ * Invariant: a created task is either bound or reported as dropped, never both, even if a request fails or a
+ * process crashes in between.
  */
 import { whyBoundLater } from '../../api/kinds/reservations/late-binding.ts';
 import { Task } from '../../api/kinds/resources.ts';
@@ -27,32 +29,38 @@ export interface LauncherOptions {
   client: Client;
   clock: Clock;
   logger: Logger;
-  /** Nothing was made of it: who wanted it hears why. */
+  /** Called when a task was not created, so that its scheduler can be told why. */
   onRefused: (launch: Launch, error: ApiError) => void;
   onBound: (task: Task) => void;
 }
 
 /**
- * So much at once leaves the API server room for others, the master's own lease included, and is enough for it to go on with
- * while this process is busy otherwise: reading what was launched, making offers.
+ * Batch limits. They leave API server capacity for other clients, including the master's own lease renewal,
+ * and still keep the server busy while this process reads launched tasks or makes offers.
  */
 const limits = { inFlight: 4, size: 50 };
 
 export class Launcher {
   readonly #options: LauncherOptions;
   readonly #tasks: QueuedTasks;
-  /** Made, or perhaps made, and not known to be bound: by key, with who wanted them, unless that was another master. */
+  /**
+   * Tasks that were or may have been created and are not known to be bound, by key. The value is the launch
+   * request, or undefined if a previous master created the task.
+   */
   readonly #open = new Map<string, Launch | undefined>();
-  /** Calls for them have not ended yet: to bind them beside these would drop what was bound. */
+  /**
+   * Launches whose API requests are still in flight. `settle` skips them, because a concurrent bind would
+   * drop a task that was already bound.
+   */
   readonly #underWay = new Set<Launch>();
-  /** Of these: who wanted what. */
+  /** The `framework/taskId` keys of the in-flight launches. */
   readonly #wanted = new Set<string>();
 
   readonly #batches = new Batches<Launch>({
     run: (launches) => this.#launchAll(launches),
     ...limits,
   });
-  /** Told to be dropped, though a write that is still under way might make them: by key. */
+  /** The keys of tasks that were reported as dropped, but that a delayed write could still create. */
   readonly #givenUp = new Set<string>();
 
   constructor(options: LauncherOptions) {
@@ -60,13 +68,13 @@ export class Launcher {
     this.#tasks = new QueuedTasks(options);
   }
 
-  /** Goes on with what the master before left: tasks that were made and not bound. */
+  /** Takes over the tasks that the previous master created but did not bind. */
   adopt(): void {
     for (const task of this.#options.cell.tasks.cache.list())
       if (originOf(task) && isUnbound(task)) this.#open.set(keyOf(task), undefined);
   }
 
-  /** Whether it may still come to be, though nobody can see it yet. */
+  /** Returns whether a launch of this task is pending, so that the task may still appear in the cache. */
   isOpen(framework: string, taskId: string): boolean {
     if (this.#wanted.has(`${framework}/${taskId}`)) return true;
     for (const launch of this.#open.values())
@@ -74,17 +82,20 @@ export class Launcher {
     return false;
   }
 
-  /** Resolves when each is bound, or was refused, or is left to `settle`. */
+  /** Resolves when every task is bound, rejected or left for `settle` to resolve. */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
       this.#underWay.add(launch);
       for (const wish of wishesOf(launch)) this.#wanted.add(wish);
     }
-    // They are for one node, and two transactions that change what it has would be in each other's way.
+    // Keep these launches in one batch: they target the same node, and two transactions on one node would
+    // conflict.
     await this.#batches.add(...launches);
   }
 
-  /** Finds out what became of those whose calls had no answer. */
+  /**
+   * Determines the outcome of launches whose API requests got no response, then binds or drops their tasks.
+   */
   async settle(): Promise<void> {
     const { client, cell } = this.#options;
     const unbound: Task[] = [];
@@ -100,13 +111,20 @@ export class Launcher {
       if (task) cell.wrote(task);
       else if (launch) {
         this.#givenUp.add(key);
-        this.#options.onRefused(launch, new ApiError('Timeout', 'the task could not be made'));
+        this.#options.onRefused(
+          launch,
+          new ApiError(
+            'Timeout',
+            'the task could not be created: the API server did not confirm the request',
+          ),
+        );
       }
     }
     await this.#bind(unbound);
     for (const key of this.#givenUp) {
       const late = cell.tasks.cache.get(key);
-      if (late && isUnbound(late)) await this.#drop(late, 'it was made too late');
+      if (late && isUnbound(late))
+        await this.#drop(late, 'the task was created after its launch had already been reported as dropped');
     }
   }
 
@@ -116,7 +134,7 @@ export class Launcher {
       for (const task of made) if (task.spec.nodeName !== undefined) this.#settled(task);
       await this.#bind(made.filter(({ spec }) => spec.nodeName === undefined));
     } catch (error) {
-      this.#options.logger.error({ err: error }, 'launching tasks failed');
+      this.#options.logger.error({ err: error }, 'failed to launch tasks');
     } finally {
       for (const launch of launches) {
         this.#underWay.delete(launch);
@@ -144,7 +162,10 @@ export class Launcher {
     });
   }
 
-  /** On their nodes, in one write each; those that cannot be there so are bound, or dropped, in a second one. */
+  /**
+   * Creates each task already bound to its node, in one write. Tasks for which that is not possible are
+   * created unbound, and a second write binds or drops them.
+   */
   async #createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const results = await this.#tasks.createAll(
       drafts.map((draft) => untracked(whyBoundLater(draft as Task) === undefined ? onItsNode(draft) : draft)),
@@ -156,7 +177,10 @@ export class Launcher {
     return results.map((result, at) => (isRefused[at] ? made.next().value! : result));
   }
 
-  /** An id may be used again once everybody knows that the task before has ended. */
+  /**
+   * Deletes an earlier task with the same ID. An ID can be reused once the earlier task has terminated and
+   * its final status was acknowledged.
+   */
   async #makeWay(launch: Launch): Promise<void> {
     const key = keyOfDraft(launch);
     const before = this.#options.cell.tasks.cache.get(key);
@@ -165,7 +189,10 @@ export class Launcher {
     try {
       await this.#options.client.delete(Task, objectKey(key), { gracePeriodSeconds: 0, preconditions });
     } catch (error) {
-      this.#options.logger.debug({ err: error, task: key }, 'an earlier task of this id is in the way');
+      this.#options.logger.debug(
+        { err: error, task: key },
+        'failed to delete an earlier task with the same ID',
+      );
     }
   }
 
@@ -192,11 +219,15 @@ export class Launcher {
     this.#options.onBound(bound);
   }
 
-  /** It stays as one that has failed until its scheduler knows. */
+  /**
+   * Marks a task that cannot be bound as Failed. The object remains until its scheduler acknowledges the
+   * update.
+   */
   async #drop(task: Task, message: string): Promise<void> {
     const { client, cell, logger } = this.#options;
     const status = { phase: 'Failed', reason: droppedReason, message };
-    // Only as it was when it could not be bound: a bind without an answer may have been good.
+    // Patch only if the task is unchanged since the bind failed, because a bind that got no response may have
+    // succeeded.
     const { uid, resourceVersion } = task.metadata;
     const body = { metadata: { uid, resourceVersion }, status };
     try {
@@ -205,7 +236,10 @@ export class Launcher {
       this.#open.delete(keyOf(task));
     } catch (error) {
       if (hasReason(error, 'NotFound')) this.#open.delete(keyOf(task));
-      logger.warn({ err: error, task: keyOf(task) }, 'a task that cannot be bound was not dropped yet');
+      logger.warn(
+        { err: error, task: keyOf(task) },
+        'failed to mark an unbindable task as dropped; will retry',
+      );
     }
   }
 }
@@ -214,12 +248,15 @@ function isUnbound({ metadata, spec, status }: Task): boolean {
   return spec.nodeName === undefined && !isTerminal(status.phase) && metadata.deletionTimestamp === undefined;
 }
 
-/** As it is when it is bound to the node whose offer was accepted for it. */
+/** Returns a copy of the task that is bound to the node of its accepted offer. */
 function onItsNode<T extends Draft<Task>>(task: T): T {
   return { ...task, spec: { ...task.spec, nodeName: originOf(task)?.agent ?? '' } };
 }
 
-/** Who owns which of its fields would be half of the object, and nobody applies tasks of frameworks. */
+/**
+ * Disables managedFields tracking. It would make up half of the object, and framework tasks are not managed
+ * with server-side apply.
+ */
 function untracked(draft: Draft<Task>): Draft<Task> {
   return { ...draft, metadata: { ...draft.metadata, managedFields: [{}] } };
 }

@@ -1,4 +1,7 @@
-/** What an ACCEPT asks for, in its order: drafts of tasks, changes of what is reserved, and what of it cannot be. Pure. */
+/**
+ * Converts the operations of an ACCEPT call, in order, into task drafts, reservation changes and rejections.
+ * Has no side effects outside its arguments.
+ */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Draft } from '../../client/client.ts';
@@ -11,7 +14,7 @@ import { LaunchError, type Launch as Terms } from '../tasks/launch.ts';
 import { groupDraft, taskDraft } from '../tasks/task-draft.ts';
 import type { RemainingRoom } from './remaining-room.ts';
 
-/** One task here; several there, when they are a group. */
+/** One Gantry task to create. It represents several Mesos tasks if they form a task group. */
 export interface Launch {
   framework: string;
   infos: readonly TaskInfo[];
@@ -19,9 +22,9 @@ export interface Launch {
 }
 
 export interface Refused {
-  /** None for operations on resources. */
+  /** The rejected tasks. Empty for resource operations such as RESERVE. */
   infos: readonly TaskInfo[];
-  /** Of those on resources. */
+  /** The rejected operation, if it is a resource operation. */
   operation?: Operation | undefined;
   error: LaunchError | OperationError;
 }
@@ -29,16 +32,16 @@ export interface Refused {
 interface Wanted {
   infos: readonly TaskInfo[];
   operation?: Operation;
-  /** Sets aside what it needs, and says how it is made. Throws LaunchError. */
+  /** Deducts the required resources from the offer and returns the tasks to create. Throws LaunchError. */
   prepare: () => Omit<Launch, 'framework'>[];
 }
 
 export interface LaunchTerms extends Terms {
   node: Node;
   room: RemainingRoom;
-  /** The framework's own that run there. */
+  /** The framework's custom executors that run on the node. */
   executors: Executors;
-  /** Whether a task of this id is there, or was launched before in the same breath. */
+  /** Returns whether a task with this ID already exists or is being launched. */
   isTaken: (taskId: string) => boolean;
 }
 
@@ -63,12 +66,15 @@ export function launchesOf(
   return { launches, refused, reserved };
 }
 
-/** Of which tasks it is to be told when the offers are of no use. */
+/** Returns the tasks of an operation, which need a status update if the offers are invalid. */
 export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[] {
   return launch?.task_infos ?? launch_group?.task_group.tasks ?? [];
 }
 
-/** `reserved`: takes down what there is more, and less, of reserved room. */
+/**
+ * Splits an operation into steps that succeed or fail independently. `reserved` accumulates the changes to
+ * reserved resources.
+ */
 function wantedBy(operation: Operation, terms: LaunchTerms, reserved: ResourceAmounts): Wanted[] {
   const { launch, launch_group: group } = operation;
   const { principal } = terms.framework.spec;

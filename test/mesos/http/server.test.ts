@@ -177,7 +177,7 @@ describe('the wire format of a master', () => {
     expect(await call({ headers: { 'content-length': limit + 1 } })).toMatchObject({
       status: 413,
       type: 'text/plain; charset=utf-8',
-      text: `the body is longer than ${limit} bytes`,
+      text: `the request body exceeds the limit of ${limit} bytes`,
     });
   });
 });
