@@ -33,7 +33,7 @@ beforeEach(() => {
   records.length = 0;
 });
 
-/** With the credentials in `request`, as over a socket. */
+/** Sends a request that is authenticated only by the credentials in `request`, like a network request. */
 const send = (url: string, request: Partial<ApiRequest> = {}) =>
   server.server.handle({
     method: 'GET',

@@ -1,4 +1,4 @@
-/** The audit log as files: every line is in one of them, and they stay within their bounds. */
+/** Audit log files: rotation loses no lines and keeps the files within their size limit. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,7 +39,7 @@ const namesIn = (path: string): string[] =>
     .filter(Boolean)
     .map((line) => JSON.parse(line).name);
 
-test('a log that is full is put aside, and the oldest of those goes', async () => {
+test('rotates a full log and deletes the oldest backup', async () => {
   const log = fileAuditLog(file, { maxBytes: 2000, backups: 2, onError });
   const names = Array.from({ length: 100 }, (_, index) => `n${index}`);
   for (const name of names) log.write(record(name));
@@ -57,7 +57,7 @@ test('a log that is full is put aside, and the oldest of those goes', async () =
     expect(statSync(join(directory, each)).size).toBeLessThanOrEqual(2000);
 });
 
-test('no line is lost when many come at once', async () => {
+test('loses no lines in a burst of writes', async () => {
   const log = fileAuditLog(file, { maxBytes: 5000, backups: 50, onError });
   log.write(record('first'));
   const names = Array.from({ length: 500 }, (_, index) => `n${index}`);
@@ -69,7 +69,7 @@ test('no line is lost when many come at once', async () => {
   }, patience);
 });
 
-test('what an earlier server wrote counts, and stays', async () => {
+test('keeps the lines of an earlier server and counts them towards the size limit', async () => {
   writeFileSync(file, `${JSON.stringify(record('earlier'))}\n`);
   const log = fileAuditLog(file, { maxBytes: 300, backups: 1, onError });
   log.write(record('later'));

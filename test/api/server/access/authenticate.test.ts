@@ -16,14 +16,14 @@ const tokens = parseTokenTable(
 const authenticator = createAuthenticator({ tokens });
 
 describe('authentication', () => {
-  test('a certificate names its user and groups', () => {
+  test('takes the user and groups from a certificate', () => {
     const user = authenticator.authenticate({
       certificate: { commonName: 'system:node:n1', organizations: ['system:nodes'] },
     });
     expect(user).toEqual({ name: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] });
   });
 
-  test('a token names its user and groups', () => {
+  test('takes the user and groups from a token', () => {
     expect(authenticator.authenticate({ authorization: 'Bearer s3cret' })).toEqual({
       name: 'ci-robot',
       groups: ['ops', 'builders', 'system:authenticated'],
@@ -31,7 +31,7 @@ describe('authentication', () => {
     expect(authenticator.authenticate({ authorization: 'bearer other' }).groups).toContain('system:masters');
   });
 
-  test('nothing at all is anonymous', () => {
+  test('treats a request without credentials as anonymous', () => {
     expect(authenticator.authenticate({})).toEqual(anonymousUser);
   });
 
@@ -45,7 +45,7 @@ describe('authentication', () => {
     ['a token with a space behind', 'Bearer s3cret '],
     ['a token of a megabyte', `Bearer ${'x'.repeat(1_000_000)}`],
     ['an unsigned token', 'Bearer eyJhbGciOiJub25lIn0.e30.'],
-  ])('%s is refused, and the answer does not say why', (_name, authorization) => {
+  ])('rejects %s without revealing why', (_name, authorization) => {
     const error = reasonOf(() => authenticator.authenticate({ authorization }));
     expect(error.reason).toBe('Unauthorized');
     expect(error.message).toBe('Unauthorized');
@@ -62,7 +62,7 @@ describe('authentication', () => {
     expect(error.reason).toBe('Unauthorized');
   });
 
-  test('a broken token file is refused with the line', () => {
+  test('rejects a malformed token file and reports the line number', () => {
     const error = reasonOf(() => parseTokenTable(`${hashOf('a')} a\nplaintext-token b`));
     expect(error.message).toContain('line 2');
     expect(error.message).not.toContain('plaintext-token');

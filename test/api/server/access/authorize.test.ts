@@ -18,7 +18,7 @@ const scheduler = named('system:gantry-scheduler', 'system:gantry');
 const apiServer = named('system:gantry-apiserver', 'system:gantry');
 const nodeA = named('system:node:a', 'system:nodes');
 const stranger = named('mallory');
-/** No roles are bound. */
+/** Grants for a cluster without role bindings. */
 const nothing = { of: () => [] };
 const everybodyButAdmin = { controllers, scheduler, apiServer, nodeA, stranger, anonymousUser };
 
@@ -33,7 +33,10 @@ const verbs: readonly Verb[] = [
   'deletecollection',
 ];
 
-/** `verb group/resource[/subresource] [namespace/]name?` */
+/**
+ * Returns whether the user may make `request`, which has the form `verb group/resource[/subresource]
+ * [[namespace/]name]`.
+ */
 function may(user: User, request: string, fieldSelector?: string): boolean {
   const [verb = '', target = '', object] = request.split(' ');
   const [group = '', resource = '', subresource] = target.split('/');
@@ -50,15 +53,15 @@ function may(user: User, request: string, fieldSelector?: string): boolean {
   }).allowed;
 }
 
-describe('the closed table', () => {
-  test('an admin may do everything that is served', () => {
+describe('the built-in authorization rules', () => {
+  test('allow an administrator every verb on every kind', () => {
     for (const kind of builtinKinds) {
       for (const verb of verbs) expect(may(admin, `${verb} ${kind.group}/${kind.plural} x`)).toBe(true);
     }
     expect(authorize({ user: admin, verb: 'get', path: '/metrics' }).allowed).toBe(true);
   });
 
-  test('a user nobody knows may do nothing but ask about itself', () => {
+  test('allow an unknown user only self reviews', () => {
     for (const user of [stranger, apiServer]) {
       for (const kind of builtinKinds) {
         for (const verb of verbs) expect(may(user, `${verb} ${kind.group}/${kind.plural}`)).toBe(false);
@@ -105,7 +108,7 @@ describe('the closed table', () => {
     expect(may(everybodyButAdmin[who], request)).toBe(allowed);
   });
 
-  test('paths: health for all, what is served for named users, metrics for admins', () => {
+  test('open health paths to all, discovery to authenticated users and metrics to administrators', () => {
     const path = (user: User, where: string, verb = 'get') => authorize({ user, verb, path: where }).allowed;
     for (const where of ['/healthz', '/livez', '/readyz', '/readyz/store', '/version'])
       expect(path(anonymousUser, where)).toBe(true);
@@ -118,7 +121,7 @@ describe('the closed table', () => {
     expect(path(stranger, '/api', 'post')).toBe(false);
   });
 
-  test('a refusal says who, what and where, as Kubernetes does', () => {
+  test('name the user, verb, resource and namespace in a denial, as Kubernetes does', () => {
     const error = reasonOf(() =>
       requireAuthorized(
         {
@@ -138,7 +141,7 @@ describe('the closed table', () => {
     expect(error.details).toEqual({ group: 'gantry.dev', kind: 'jobs', name: 'web' });
   });
 
-  test('without credentials the answer is Unauthorized', () => {
+  test('reject a request without credentials as Unauthorized', () => {
     const error = reasonOf(() =>
       requireAuthorized({ user: anonymousUser, verb: 'list', group: '', resource: 'nodes' }, nothing),
     );
@@ -172,7 +175,7 @@ describe('a node', () => {
     ['update coordination.k8s.io/leases kube-system/a', false],
     ['create /events default/', true],
     ['list /events default/', false],
-    // Which of them: node-references.test.ts.
+    // node-references.test.ts checks which Secrets a node may read.
     ['get /secrets default/x', true],
     ['list /secrets default/', false],
     ['update /secrets default/x', false],
@@ -193,13 +196,13 @@ describe('a node', () => {
     ['the name without the group', named('system:node:a')],
     ['the group without the name', named('a', 'system:nodes')],
     ['an empty node name', named('system:node:', 'system:nodes')],
-  ])('%s is no node', (_name, user) => {
+  ])('is not recognized from %s', (_name, user) => {
     expect(may(user, 'get /nodes a')).toBe(false);
     expect(may(user, 'list gantry.dev/tasks', 'spec.nodeName=')).toBe(false);
   });
 });
 
-/** One object of each kind, as far as it can belong to a node, belonging to `node`. */
+/** Returns an object of the kind. If objects of that kind can belong to a node, it belongs to `node`. */
 function objectOf(kind: AnyKind, node: string): AnyObject {
   const belongs: Record<string, object> = {
     tasks: { metadata: { name: 'web-0-0', namespace: 'default' }, spec: { nodeName: node } },
@@ -211,7 +214,7 @@ function objectOf(kind: AnyKind, node: string): AnyObject {
   return { apiVersion: kind.version, kind: kind.kind, ...own } as AnyObject;
 }
 
-/** What a request of node a for this object would get, from both halves of the answer. */
+/** Returns whether both the authorizer and the node restriction allow node "a" this request. */
 function allowedToNodeA(kind: AnyKind, verb: Verb, object: AnyObject, subresource?: string): boolean {
   const { name, namespace } = object.metadata;
   const decision = authorize({
@@ -239,9 +242,11 @@ describe('a stolen node credential', () => {
     .filter(({ plural }) => plural !== 'events')
     .flatMap((kind) =>
       verbs
-        // Collections are bounded by the forced field selector (above), not object by object.
+        // The required field selector restricts lists and watches (tested above); there is no check per
+        // object.
         .filter((verb) => verb !== 'list' && verb !== 'watch')
-        // Every node answers for the names of all services, and finds out which policies are about its tasks.
+        // Every node may read these kinds: it resolves all Service names and finds the NetworkPolicies for
+        // its tasks.
         .filter(
           (verb) =>
             !(verb === 'get' && ['services', 'endpointslices', 'networkpolicies'].includes(kind.plural)),
@@ -332,11 +337,11 @@ describe('a stolen node credential', () => {
       { ...ownTask, metadata: { ...ownTask.metadata, finalizers: ['a.b/c'] } },
       true,
     ],
-  ])('cannot %s, unless it says only what it knows', (_name, kind, object, old, allowed) => {
+  ])('is allowed or denied as expected when it tries to %s', (_name, kind, object, old, allowed) => {
     expect(nodeRefusal(nodeA, kind, { verb: 'patch', object, old }) === undefined).toBe(allowed);
   });
 
-  test('cannot join with a role', () => {
+  test('cannot register a node with a role label', () => {
     const object = withLabels({ 'node-role.kubernetes.io/control-plane': '' });
     expect(nodeRefusal(nodeA, nodeKind, { verb: 'create', object })).toContain('node-role');
     expect(
@@ -344,7 +349,7 @@ describe('a stolen node credential', () => {
     ).toBeUndefined();
   });
 
-  test('users that are no nodes are not restricted here', () => {
+  test('is subject to restrictions that do not apply to other users', () => {
     expect(nodeRefusal(admin, nodeKind, { verb: 'delete', old: own })).toBeUndefined();
   });
 });

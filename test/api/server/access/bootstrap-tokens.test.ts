@@ -1,4 +1,4 @@
-/** Who comes with a bootstrap token: the rules are Kubernetes'. */
+/** Authentication with bootstrap tokens, which follows the rules of Kubernetes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** As a client over the network: without a user that is known before. */
+/** Sends a request that is authenticated only by `token`, like a network request. */
 async function as(token: string | undefined, method: string, url: string, body?: unknown) {
   const response = await server.server.handle({
     method,
@@ -44,7 +44,7 @@ async function store(data: Record<string, string | undefined>, more: object = {}
   return `${id}.${word}`;
 }
 
-it('is a user of its own, in the groups that the secret says', async () => {
+it('a bootstrap token authenticates as its own user, with the groups in its Secret', async () => {
   const token = await store({ 'auth-extra-groups': 'system:bootstrappers:a,system:bootstrappers:b' });
   const { status, body } = await as(token, 'POST', reviews, {});
   expect(status).toBe(201);
@@ -60,17 +60,17 @@ it('is a user of its own, in the groups that the secret says', async () => {
 });
 
 it.each([
-  ['its time is over', { expiration: '2029-12-31T23:59:59Z' }, {}],
-  ['its time cannot be read', { expiration: 'tomorrow' }, {}],
-  ['it is not for this', { 'usage-bootstrap-authentication': undefined }, {}],
-  ['a group is none of theirs', { 'auth-extra-groups': 'system:masters' }, {}],
+  ['it has expired', { expiration: '2029-12-31T23:59:59Z' }, {}],
+  ['its expiration is malformed', { expiration: 'tomorrow' }, {}],
+  ['it is not enabled for authentication', { 'usage-bootstrap-authentication': undefined }, {}],
+  ['a group is not a bootstrappers group', { 'auth-extra-groups': 'system:masters' }, {}],
   ['it has the id of another', { 'token-id': 'abcdef' }, {}],
   ['the secret is of another type', {}, { type: 'Opaque' }],
-])('nobody, when %s', async (_why, data, more) => {
+])('a bootstrap token is rejected when %s', async (_why, data, more) => {
   expect((await as(await store(data, more), 'POST', reviews, {})).status).toBe(401);
 });
 
-it('nobody any more, when its time has come or it was deleted', async () => {
+it('a bootstrap token stops working when it expires or is deleted', async () => {
   const [brief, deleted] = [await store({ expiration: '2030-01-01T01:00:00+00:30' }), await store({})];
   for (const token of [brief, deleted]) expect((await as(token, 'POST', reviews, {})).status).toBe(201);
   await clock.advance(30 * 60_000);
@@ -79,7 +79,7 @@ it('nobody any more, when its time has come or it was deleted', async () => {
   expect((await as(`${deleted.slice(0, 6)}.fedcba9876543210`, 'POST', reviews, {})).status).toBe(401);
 });
 
-it('may ask for certificates, and nothing else', async () => {
+it('a bootstrap token gives access only to certificate signing requests', async () => {
   const token = await store({});
   const requests = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
   expect((await as(token, 'GET', requests)).status).toBe(200);
@@ -87,7 +87,7 @@ it('may ask for certificates, and nothing else', async () => {
     expect((await as(token, 'GET', url)).status).toBe(403);
 });
 
-it('a stranger reads who the authority is, and nothing beside it', async () => {
+it('an anonymous user can read the CA from cluster-info, but no other ConfigMap', async () => {
   server.server.advertise({ address: '10.0.0.1', port: 6443 }, () => 'PEM');
   await clock.advance(0);
   const maps = '/api/v1/namespaces/kube-public/configmaps';

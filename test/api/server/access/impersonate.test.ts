@@ -8,11 +8,11 @@ const admin: User = { name: 'root', groups: ['system:masters'] };
 const helper: User = { name: 'helper', groups: ['system:authenticated'] };
 const nothing = { of: () => [] };
 
-test('who names nobody stays who it is', () => {
+test('a request without impersonation headers keeps its user', () => {
   expect(actingUser(helper, { accept: '*/*' }, nothing)).toBe(helper);
 });
 
-test('an administrator acts as anybody, with the groups that are named and those that go without saying', () => {
+test('an administrator can impersonate any user, with the given groups and the implicit ones', () => {
   const headers = { 'impersonate-user': 'ann', 'impersonate-group': 'dev, ops' };
   expect(actingUser(admin, headers, nothing)).toEqual({
     name: 'ann',
@@ -25,12 +25,12 @@ test('an administrator acts as anybody, with the groups that are named and those
   ]);
 });
 
-test('who acts as nobody in particular is not counted among those who have a name', () => {
+test('an impersonated anonymous user is not in system:authenticated', () => {
   const anonymous = actingUser(admin, { 'impersonate-user': 'system:anonymous' }, nothing);
   expect(anonymous).toEqual({ name: 'system:anonymous', groups: ['system:unauthenticated'] });
 });
 
-test('others need the right to each name and group', () => {
+test('other users need permission to impersonate each user and group', () => {
   const rule = { verbs: ['impersonate'], apiGroups: [''], resources: ['users'], resourceNames: ['ann'] };
   const grants = { of: (): PolicyRule[] => [rule] };
   expect(actingUser(helper, { 'impersonate-user': 'ann' }, grants).name).toBe('ann');
@@ -43,7 +43,7 @@ test('others need the right to each name and group', () => {
     expect(reasonOf(() => actingUser(helper, headers, grants)).reason).toBe('Forbidden');
 });
 
-test('uid and extra values are taken on as well, each with the right to it', () => {
+test('impersonating a uid or extra values requires permission for each value', () => {
   const headers = {
     'impersonate-user': 'ann',
     'impersonate-uid': '7',
@@ -68,7 +68,7 @@ test('uid and extra values are taken on as well, each with the right to it', () 
   expect(actingUser(helper, allowed, grants).extra).toEqual({ 'acme.org/scopes': ['view'] });
 });
 
-test('what cannot be honoured is refused, not ignored', () => {
+test('unknown or incomplete impersonation headers are rejected', () => {
   const shoes = { 'impersonate-user': 'ann', 'impersonate-shoes': 'x' };
   expect(reasonOf(() => actingUser(admin, shoes, nothing)).reason).toBe('Forbidden');
   expect(reasonOf(() => actingUser(admin, { 'impersonate-group': 'dev' }, nothing)).reason).toBe(

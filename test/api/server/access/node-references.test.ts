@@ -4,7 +4,7 @@ import { addNode, nodeUser, TestServer, taskDraft, tasks } from '../test-server.
 const core = (namespace: string, plural: string, name: string): string =>
   `/api/v1/namespaces/${namespace}/${plural}/${name}`;
 
-describe('ConfigMaps and Secrets, as a node sees them', () => {
+describe('node access to ConfigMaps and Secrets', () => {
   let server: TestServer;
 
   async function addObject(namespace: string, kind: 'ConfigMap' | 'Secret', name: string): Promise<void> {
@@ -12,7 +12,7 @@ describe('ConfigMaps and Secrets, as a node sees them', () => {
     await server.post(url, { apiVersion: 'v1', kind, metadata: { name } });
   }
 
-  /** A task on `node` that refers to objects in every way there is. */
+  /** Creates a task on `node` that references ConfigMaps and Secrets through volumes, `env` and `envFrom`. */
   async function addTask(name: string, node: string, prefix: string): Promise<void> {
     const draft = taskDraft(name) as { spec: { containers: object[] } };
     const spec = {
@@ -72,7 +72,7 @@ describe('ConfigMaps and Secrets, as a node sees them', () => {
     ['that its task needs and is not there', 'a', 'default', 'secrets', 'nowhere-key', 404],
     ['that is not there and nobody of its tasks needs', 'a', 'default', 'secrets', 'guessed', 403],
     ['by a node without tasks', 'c', 'default', 'configmaps', 'a-volume', 403],
-  ])('%s', async (_what, node, namespace, plural, name, status) => {
+  ])('reading an object %s', async (_what, node, namespace, plural, name, status) => {
     const answer = await server.get(core(namespace, plural, name), { user: nodeUser(node) });
     expect(answer.status).toBe(status);
     if (status === 403) expect(answer.body.message).toContain('tasks bound to it');
@@ -89,7 +89,7 @@ describe('ConfigMaps and Secrets, as a node sees them', () => {
     expect(answer.status).toBe(status);
   });
 
-  test('are neither listed, watched, written nor deleted', async () => {
+  test('excludes list, watch, patch and delete', async () => {
     const options = { user: nodeUser('a') };
     const url = core('default', 'secrets', 'a-volume');
     const list = '/api/v1/namespaces/default/secrets';

@@ -30,7 +30,7 @@ beforeAll(async () => {
   });
 });
 
-/** One TLS connection with client certificates; gives what the server saw, or the error. */
+/** Performs one TLS handshake with a client certificate. Returns the peer as the server saw it, or throws. */
 async function handshake(clientPair: KeyPair | undefined, trusted = authority.certPem, host = '127.0.0.1') {
   const listener = tls.createServer({
     cert: server.certPem,
@@ -60,14 +60,14 @@ async function handshake(clientPair: KeyPair | undefined, trusted = authority.ce
 }
 
 describe('pki', () => {
-  test('a certificate authority signs itself and may sign nothing but leaves', () => {
+  test('a CA certificate is self-signed and matches its private key', () => {
     const certificate = new X509Certificate(authority.certPem);
     expect(certificate.ca).toBe(true);
     expect(certificate.verify(certificate.publicKey)).toBe(true);
     expect(certificate.checkPrivateKey(createPrivateKey(authority.keyPem))).toBe(true);
   });
 
-  test('a server certificate holds for its addresses and names, and for no other', () => {
+  test('a server certificate is valid only for its addresses and names', () => {
     const certificate = new X509Certificate(server.certPem);
     expect(certificate.checkIssued(new X509Certificate(authority.certPem))).toBe(true);
     expect(certificate.checkIP('127.0.0.1')).toBe('127.0.0.1');
@@ -83,7 +83,7 @@ describe('pki', () => {
     expect(subject).toMatchObject({ CN: 'gantry-admin', O: ['system:masters', 'ops'] });
   });
 
-  test('a certificate of another authority is not authorized', async () => {
+  test('a certificate from another CA is not authorized', async () => {
     const other = await createCertificateAuthority();
     const stranger = await issueCertificate(other, { commonName: 'gantry-admin', usage: 'client', days: 1 });
     expect((await handshake(stranger)).authorized).toBe(false);
@@ -94,7 +94,7 @@ describe('pki', () => {
     await expect(handshake(client, authority.certPem, 'example.com')).rejects.toThrow(/altnames/i);
   });
 
-  test('a server certificate is no client certificate', async () => {
+  test('a server certificate cannot be used as a client certificate', async () => {
     expect((await handshake(server)).authorized).toBe(false);
   });
 

@@ -36,7 +36,7 @@ afterEach(async () => {
   await new Promise(setImmediate);
 });
 
-/** The client stays connected, and reads nothing, until `clients` aborts. */
+/** Sends a request from a client that stays connected and reads nothing until `clients` aborts. */
 function open(user: User, url: string, request: Partial<ApiRequest> = {}): Promise<ApiResponse> {
   const signal = AbortSignal.any([clients.signal]);
   return server.server.handle({
@@ -113,7 +113,7 @@ it('busy controllers and the events of nodes keep out neither administrators nor
   expect([await write(admin), await write(nodeUser('n1'))]).toEqual([201, 201]);
 });
 
-it('a tenant that may write leases in kube-system cannot fill the lane of heartbeats', async () => {
+it('a tenant that may write leases in kube-system cannot use up the capacity for heartbeats', async () => {
   const metadata = { name: 'elections' };
   const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system';
   await server.post(`${rbac}/roles`, {
@@ -152,13 +152,16 @@ it('tenants together leave some of the upgraded connections to administrators', 
   expect(held).toEqual([4, 2, 2, 2, 0, 0, 0]);
 });
 
-it('long-running requests that fail hold nothing', async () => {
+it('failed long-running requests release their slots', async () => {
   for (let sent = 0; sent < 30; sent++)
     expect((await open(person('ann'), '/api/v1/namespaces/default/pods/none/log')).status).toBe(404);
 });
 
-it.each([configMaps, '/journal?namespace=default'])('GET %s counts until it has been read', async (url) => {
-  const user = person('ann');
-  for (let sent = 0; sent < 10; sent++) expect((await server.get(url, { user })).status).toBe(200);
-  expect(await accepted(user, 10, url)).toBe(4);
-});
+it.each([configMaps, '/journal?namespace=default'])(
+  'GET %s holds its slot until the client has read the response',
+  async (url) => {
+    const user = person('ann');
+    for (let sent = 0; sent < 10; sent++) expect((await server.get(url, { user })).status).toBe(200);
+    expect(await accepted(user, 10, url)).toBe(4);
+  },
+);

@@ -17,7 +17,7 @@ const can = (user: User, spec: object) =>
     .allowed;
 
 describe('self reviews', () => {
-  test('answer what the closed table decides', () => {
+  test('report the decision of the built-in authorization rules', () => {
     const create = {
       resourceAttributes: { verb: 'create', group: 'gantry.dev', resource: 'jobs', namespace: 'default' },
     };
@@ -48,7 +48,7 @@ describe('self reviews', () => {
     });
   });
 
-  test('say who asks', () => {
+  test('report the identity of the caller', () => {
     expect(answerReview(whoAmI, {}, { user: scheduler, authenticator, grants })).toMatchObject({
       apiVersion: 'authentication.k8s.io/v1',
       kind: 'SelfSubjectReview',
@@ -56,7 +56,7 @@ describe('self reviews', () => {
     });
   });
 
-  test('of nothing are refused', () => {
+  test('reject an empty or malformed request', () => {
     expect(
       reasonOf(() => answerReview(access, { spec: {} }, { user: admin, authenticator, grants })).reason,
     ).toBe('BadRequest');
@@ -66,7 +66,7 @@ describe('self reviews', () => {
   });
 });
 
-test('a local review is asked in a namespace, and about nothing outside it', () => {
+test('a LocalSubjectAccessReview is namespaced and cannot ask about another namespace', () => {
   const [group, version, plural] = ['authorization.k8s.io', 'v1', 'localsubjectaccessreviews'] as const;
   expect(reviewKindOf(group, version, plural)).toBeUndefined();
   expect(reviewKindOf(group, version, 'subjectaccessreviews', 'a')).toBeUndefined();

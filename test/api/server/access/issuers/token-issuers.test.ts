@@ -1,4 +1,4 @@
-/** Users with tokens of a real OpenID Connect provider. */
+/** Authentication with tokens from a real OpenID Connect provider. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {
   type IssuerConfig,
@@ -29,7 +29,7 @@ const issuersOf = (...configs: (IssuerConfig | undefined)[]): TokenIssuers =>
 const userOf = async (issuers: TokenIssuers, claims = {}) =>
   issuers.userOf(`Bearer ${await provider.token(claims)}`);
 
-it('knows a user by the token, with groups and prefixes as the flags say', async () => {
+it('maps a token to a user, with the groups and prefixes that the flags specify', async () => {
   const named = issuersOf(issuerOfFlags(flags(), provider.ca));
   expect(await userOf(named)).toEqual({ name: `${provider.url}#anna`, groups: ['system:authenticated'] });
   const config = issuerOfFlags(
@@ -46,7 +46,7 @@ it('knows a user by the token, with groups and prefixes as the flags say', async
   );
 });
 
-it('makes nobody one of the cluster by a token', async () => {
+it('never maps a token to a system user or group', async () => {
   const config = issuerOfFlags(
     { ...flags(), oidcUsernamePrefix: '-', oidcGroupsClaim: 'groups' },
     provider.ca,
@@ -60,7 +60,7 @@ it('makes nobody one of the cluster by a token', async () => {
   });
 });
 
-it('refuses tokens that are over, for others, or signed by others', async () => {
+it('rejects tokens that have expired, have another audience or have a bad signature', async () => {
   const issuers = issuersOf(issuerOfFlags(flags(), provider.ca));
   const token = await provider.token();
   const [head, body, signature = ''] = token.split('.');
@@ -109,7 +109,7 @@ jwt:
   await expect(userOf(issuers, { ...claims, sub: 'root' })).rejects.toThrow('root is nobody');
 });
 
-it('names the fields of a configuration that are wrong', async () => {
+it('reports the invalid fields of a configuration', async () => {
   const read = (jwt: object) =>
     readIssuers(
       JSON.stringify({
@@ -137,7 +137,7 @@ it('names the fields of a configuration that are wrong', async () => {
   expect(() => issuerOfFlags({ ...usual, oidcIssuerUrl: 'https://a' })).toThrow('must be specified together');
 });
 
-it('answers others while the provider hangs, and goes on with the keys it knows', async () => {
+it('serves other requests and uses cached keys while the provider hangs', async () => {
   const known = issuersOf(issuerOfFlags(flags(), provider.ca));
   await userOf(known);
   const server = await TestServer.start({ issuers: issuersOf(issuerOfFlags(flags(), provider.ca)) });
@@ -153,7 +153,7 @@ it('answers others while the provider hangs, and goes on with the keys it knows'
   expect((await server.get('/api/v1/namespaces')).status).toBe(200);
   expect(await userOf(known)).toBeDefined();
   expect((await waiting).status).toBe(503);
-  // Asked a moment ago: nobody waits again.
+  // The last attempt to fetch the keys has just failed, so this request fails without waiting.
   const beganMs = performance.now();
   expect((await server.server.handle({ ...request, headers: { authorization } })).status).toBe(503);
   expect(performance.now() - beganMs).toBeLessThan(4000);
@@ -161,7 +161,7 @@ it('answers others while the provider hangs, and goes on with the keys it knows'
   await server.close();
 });
 
-it('serves users with tokens, and tells where to get one', async () => {
+it('accepts provider tokens and lists the login providers', async () => {
   const issuers = issuersOf(issuerOfFlags(flags(), provider.ca));
   const server = await TestServer.start({ issuers });
   const ask = async (url: string, headers = {}) => {
