@@ -1,6 +1,6 @@
 /**
- * A client with a hand on every call: the fence of a controller that may no longer write, and the fault
- * injection of tests, are both one function put around the real client.
+ * Middleware that wraps every call of a client. It implements write fencing for controllers that may no
+ * longer write, and fault injection for tests.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -22,18 +22,18 @@ export type Verb =
 
 export interface ClientCall {
   verb: Verb;
-  /** May change something on the server. */
+  /** Whether the call may modify state on the server. */
   writes: boolean;
   resource?: Resource<KubeObject>;
   key?: Partial<ObjectKey>;
-  /** For `raw` and `stream`. */
+  /** The request path. Set only for `raw` and `stream`. */
   path?: string;
 }
 
 export interface Interception {
-  /** Around every call with one answer: run `proceed`, or not, or more than once. */
+  /** Wraps every non-streaming call. It may invoke `proceed` any number of times, or not at all. */
   call?: <R>(call: ClientCall, proceed: () => Promise<R>) => Promise<R>;
-  /** Around `watch` and `stream`. */
+  /** Wraps calls of `watch` and `stream`. */
   stream?: <R>(call: ClientCall, open: () => AsyncIterable<R>) => AsyncIterable<R>;
 }
 
@@ -81,7 +81,10 @@ function metadataOf(object: unknown): Partial<ObjectKey> | undefined {
   return (object as Partial<KubeObject>).metadata;
 }
 
-/** A client whose writes run `check` first; what it throws is the answer. */
+/**
+ * Returns a client that calls `check` before each write. If `check` throws, the write is not sent and fails
+ * with that error.
+ */
 export function fencedClient(client: Client, check: () => void): Client {
   return interceptClient(client, {
     call: async (call, proceed) => {

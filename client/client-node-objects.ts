@@ -26,8 +26,8 @@ const kindsWithRenamedFields = new Set([
 ]);
 
 /**
- * The object as the API expects it. client-node's objects may lack `apiVersion`, `kind` and `metadata`. Their Dates need no
- * conversion: JSON encodes them in RFC 3339.
+ * Converts an object to its API form, filling in `apiVersion`, `kind` and `metadata`, which client-node
+ * objects may lack. Dates need no conversion, because JSON encodes them in RFC 3339.
  */
 export function wireObject(resource: Resource<KubeObject>, value: unknown): KubeObject {
   const {
@@ -45,7 +45,10 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
 /** Fields whose values are user data, in which no key is renamed. */
 const userData = new Set(['default', 'enum', 'example']);
 
-/** The server would drop a renamed field as unknown, and a NetworkPolicy rule without `from` allows all sources. */
+/**
+ * Restores the API names of fields that client-node renames. Otherwise the server would drop them as unknown,
+ * and a NetworkPolicy rule without `from` allows all sources.
+ */
 function withWireNames(value: unknown, parent?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => withWireNames(item));
   if (typeof value !== 'object' || value === null || value instanceof Date) return value;

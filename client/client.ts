@@ -1,33 +1,41 @@
 /**
- * The typed client: what every component, the CLI and user programs see of the API.
- * `HttpClient` (http-client.ts) implements it over TLS; the test harness implements it over an
- * in-process server. All errors are ApiErrors.
+ * The typed API client interface used by all components, the CLI and user programs. `HttpClient`
+ * (http-client.ts) implements it over TLS, and the test harness over an in-process server. All errors are
+ * ApiErrors.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
 import type { ClientNodeObject } from './client-node-objects.ts';
 
-// Fields that may be absent may be undefined as well, for programs with `exactOptionalPropertyTypes`.
+// Optional fields also accept `undefined`, for programs compiled with `exactOptionalPropertyTypes`.
 
-/** Where an object is. `namespace` is absent for cluster-scoped kinds. */
+/** Identifies an object of a known kind. `namespace` is unset for cluster-scoped kinds. */
 export interface ObjectKey {
   namespace?: string | undefined;
   name: string;
 }
 
 export interface GetParameters {
-  /** With `Exact`: the object as it was then. Otherwise: not older than this; "0": any cached state. */
+  /**
+   * With `resourceVersionMatch: 'Exact'`, returns the object at this version; otherwise at this version or
+   * newer. "0" accepts any cached version.
+   */
   resourceVersion?: string | undefined;
   resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
-  /** Milliseconds since 1970: as it was then, weeks back, for kinds that people write. */
+  /**
+   * Reads the object from history, as it was at this time (Unix milliseconds). History goes back weeks, and
+   * covers the kinds that users write.
+   */
   at?: number | undefined;
-  /** A revision: what a ConfigMap or Secret had in it then, also when it is deleted since. */
+  /**
+   * Reads the contents of a ConfigMap or Secret at this revision, even if the object has since been deleted.
+   */
   asOf?: string | undefined;
   signal?: AbortSignal | undefined;
 }
 
 export interface ListParameters {
-  /** Absent: all namespaces. */
+  /** The namespace to list. If unset, all namespaces are listed. */
   namespace?: string | undefined;
   labelSelector?: string | undefined;
   fieldSelector?: string | undefined;
@@ -35,24 +43,36 @@ export interface ListParameters {
   continue?: string | undefined;
   resourceVersion?: string | undefined;
   resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
-  /** Milliseconds since 1970: as it was then, weeks back, for kinds that people write. */
+  /**
+   * Lists the objects from history, as they were at this time (Unix milliseconds). History goes back weeks,
+   * and covers the kinds that users write.
+   */
   at?: number | undefined;
   signal?: AbortSignal | undefined;
 }
 
 export interface WatchParameters
   extends Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector' | 'signal'> {
-  /** Events after this version; absent or "0": begins with the current objects as ADDED. */
+  /**
+   * Watches for events after this version. If unset or "0", the watch starts with an ADDED event for each
+   * existing object.
+   */
   resourceVersion?: string | undefined;
-  /** For how long the caller has had that version: tells a server whose store was restored since that it is of no use. */
+  /**
+   * How long ago the caller received `resourceVersion`. The server uses this to reject a version that
+   * predates a restore from backup.
+   */
   heldMs?: number | undefined;
-  /** The server ends the watch after so long; clients then go on from the last version. */
+  /**
+   * The server closes the watch after this many seconds. The caller should then resume from the last
+   * resourceVersion.
+   */
   timeoutSeconds?: number | undefined;
   sendInitialEvents?: boolean | undefined;
 }
 
 export interface WriteParameters {
-  /** Check and answer, but store nothing. */
+  /** Validates the request and returns the result without persisting it. */
   dryRun?: boolean | undefined;
   fieldManager?: string | undefined;
   fieldValidation?: 'Strict' | 'Warn' | 'Ignore' | undefined;
@@ -70,56 +90,86 @@ export interface DeleteParameters {
 export type Patch =
   | { type: 'merge'; body: Record<string, unknown> }
   | { type: 'json'; body: { op: string; path: string; value?: unknown; from?: string }[] }
-  /** Kubernetes' own: objects in lists are merged by their key, such as containers by name. Not for custom kinds. */
+  /**
+   * A Kubernetes strategic merge patch: list items are merged by key, such as containers by name. Not
+   * supported for custom resources.
+   */
   | { type: 'strategic'; body: Record<string, unknown> }
-  /** Server-side apply: the object as `fieldManager` wants it, which is made if it is not there. */
+  /**
+   * Server-side apply: `body` is the state that `fieldManager` desires. Creates the object if it does not
+   * exist.
+   */
   | {
       type: 'apply';
       body: KubeObject;
       fieldManager: string;
-      /** Take over fields that others have set otherwise; else they are a Conflict. */
+      /**
+       * Whether to take ownership of fields that other managers have set to different values, instead of
+       * failing with Conflict.
+       */
       force?: boolean;
     };
 
-/** One task to put on one node. `uid`, when given, must still be the task's. */
+/** A request to bind one task to a node. If `uid` is set, it must match the task's UID. */
 export interface Bind {
   namespace: string;
   name: string;
   uid?: string;
   node: string;
-  /** On cpu and memory that others reserve and do not use; only for tasks of the bands batch and best-effort. */
+  /**
+   * Whether the task runs on reclaimed resources: CPU and memory that other tasks request but do not use.
+   * Allowed only in the batch and best-effort priority bands.
+   */
   lent?: boolean;
-  /** With any, the task is not bound but nominated: room comes when these have ended. */
+  /**
+   * The tasks to preempt. If there are any, the task is only nominated for the node, since its resources
+   * become free when they terminate.
+   */
   evictions?: readonly Eviction[];
 }
 
-/** One task to tell to end, with its grace period. */
+/** A request to evict one task, honoring its termination grace period. */
 export interface Eviction {
   namespace: string;
   name: string;
   uid?: string;
-  /** One CamelCase word, and the same for people. */
+  /** A machine-readable CamelCase reason. `message` is the human-readable explanation. */
   reason: string;
   message: string;
-  /** It goes although its disruption budget cannot spare it, as the last resort of a more important task. */
+  /**
+   * Whether to evict the task even if that violates its disruption budget, as a last resort for a
+   * higher-priority task.
+   */
   overridesBudget?: boolean;
 }
 
-/** What a scheduler decided, to be checked against the truth and done. */
+/**
+ * A scheduler's placement decisions, which the API server validates against the current state and then
+ * commits.
+ */
 export interface Plan {
-  /** AllOrNothing: one refused bind refuses all. */
+  /**
+   * With AllOrNothing, one rejected bind rejects the whole plan. With Incremental, each bind succeeds or
+   * fails separately.
+   */
   mode: 'AllOrNothing' | 'Incremental';
-  /** Refuse nodes whose allocation changed after this resourceVersion, whether or not the tasks would fit. */
+  /**
+   * If set, rejects binds to nodes whose allocation changed after this resourceVersion, even if the tasks
+   * would still fit.
+   */
   revision?: string;
   binds: readonly Bind[];
-  /** Only with AllOrNothing, where with any eviction all tasks are nominated, none is bound. */
+  /**
+   * The tasks to preempt for the whole plan. Allowed only with AllOrNothing, where any eviction causes all
+   * tasks to be nominated instead of bound.
+   */
   evictions?: readonly Eviction[];
 }
 
-/** What became of each bind, in order: `undefined` means bound, or nominated. */
+/** The result of one bind of a plan: an error, or `undefined` if the task was bound or nominated. */
 export type BindResult = Error | undefined;
 
-/** An object on its way to being created: the server fills in what is missing. */
+/** A partial object to pass to `create`. The server fills in the defaults. */
 export type Draft<T extends KubeObject> = DeepPartial<T> & {
   metadata: {
     name?: string | undefined;
@@ -134,7 +184,7 @@ export type DeepPartial<T> = T extends (infer Item)[]
     ? { [K in keyof T]?: DeepPartial<T[K]> | undefined }
     : T;
 
-/** One write, as data. */
+/** Describes one write operation, for use with `transact`. */
 export type Write =
   | { verb: 'create'; resource: Resource<KubeObject>; draft: Draft<KubeObject> }
   | { verb: 'update'; resource: Resource<KubeObject>; object: KubeObject; subresource?: 'status' }
@@ -155,18 +205,27 @@ export type Write =
 export interface Client {
   get<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, parameters?: GetParameters): Promise<T>;
   list<T extends KubeObject>(resource: Resource<T>, parameters?: ListParameters): Promise<ObjectList<T>>;
-  /** Ends when the server ends the stream or `signal` aborts; throws ApiError Expired when the version is gone. */
+  /**
+   * Streams changes until the server closes the watch or `signal` aborts. Throws ApiError Expired if
+   * `resourceVersion` is too old; the caller must then list again.
+   */
   watch<T extends KubeObject>(
     resource: Resource<T>,
     parameters: WatchParameters,
   ): AsyncIterable<WatchEvent<T>>;
-  /** Like `update` and `updateStatus`, also accepts the object types of @kubernetes/client-node. */
+  /**
+   * Creates an object and returns the server's representation of it. Like `update` and `updateStatus`, also
+   * accepts the object types of @kubernetes/client-node.
+   */
   create<T extends KubeObject, Model = never>(
     resource: Resource<T>,
     draft: Draft<T> | ClientNodeObject<Model>,
     parameters?: WriteParameters,
   ): Promise<T>;
-  /** Replaces the object; Conflict when its resourceVersion is no longer the current one. */
+  /**
+   * Replaces an object and returns the server's representation of it. Throws ApiError Conflict if its
+   * resourceVersion is stale.
+   */
   update<T extends KubeObject, Model = never>(
     resource: Resource<T>,
     object: T | ClientNodeObject<Model>,
@@ -188,11 +247,19 @@ export interface Client {
     key: ObjectKey,
     parameters?: DeleteParameters,
   ): Promise<void>;
-  /** Up to 100 writes that are stored at one revision or not at all. Throws what the first that is refused was answered with. */
+  /**
+   * Applies up to 100 writes atomically, at a single revision. If a write is rejected, nothing is stored and
+   * the first error is thrown.
+   */
   transact(writes: readonly Write[], parameters?: WriteParameters): Promise<KubeObject[]>;
-  /** Binds in bulk. Rejects when the plan as a whole is wrong, or cannot evict all or nothing. */
+  /**
+   * Binds tasks to nodes in bulk, and returns one result per bind, in order. Throws if the plan is invalid or
+   * its all-or-nothing evictions fail.
+   */
   commit(plan: Plan): Promise<BindResult[]>;
-  /** Any other path, parsed from JSON (discovery, OpenAPI, version). */
+  /**
+   * Sends a request to an arbitrary path (discovery, OpenAPI, version) and returns the parsed JSON response.
+   */
   raw(
     path: string,
     options?: {
@@ -201,10 +268,13 @@ export interface Client {
       accept?: string;
       contentType?: string;
       signal?: AbortSignal;
-      /** In which the answer must come; default: the client's. */
+      /** The request timeout in milliseconds. Defaults to the client's timeout. */
       deadlineMs?: number;
     },
   ): Promise<unknown>;
-  /** Any other path, as a stream of bytes (logs; with `accept`, also watches in another form, such as Table). */
+  /**
+   * Streams the response body of a GET to an arbitrary path, such as logs. Set `accept` to watch in another
+   * format, such as Table.
+   */
   stream(path: string, signal?: AbortSignal, accept?: string): AsyncIterable<Buffer>;
 }

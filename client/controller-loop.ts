@@ -1,9 +1,9 @@
 /**
- * The loop that runs every controller: take a key from the work queue, reconcile it, and decide from the result
- * when to reconcile it again.
+ * The worker loop of a controller: takes a key from the work queue, reconciles it, and requeues it according
+ * to the result.
  *
- * Invariant: one key is never reconciled by two workers at once; a failed key is always retried, unless its error
- * says that a retry is useless.
+ * Invariant: a key is never reconciled by two workers at once, and a failed key is always retried unless the
+ * error is a TerminalError.
  */
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -19,7 +19,10 @@ import {
 } from './controller.ts';
 import type { WorkQueue } from './work-queue.ts';
 
-/** Counters named after controller_runtime_*; `seconds` is the sum over all reconciles. */
+/**
+ * Reconcile counters, named after the controller_runtime_* metrics. `seconds` is the total duration of all
+ * reconciles.
+ */
 export interface ControllerMetrics {
   total: number;
   errors: number;
@@ -91,7 +94,7 @@ export class ControllerLoop {
 
   #onSuccess(key: string, result: Result | undefined): void {
     if (result && result.requeueAfterMs <= 0) {
-      // It may be due again without end, and nothing else would get its turn.
+      // Requeue with backoff, so that a key that is always due cannot starve other work.
       this.#queue.retry(key);
       return;
     }
@@ -108,7 +111,7 @@ export class ControllerLoop {
       return;
     }
     if (hasReason(error, 'Conflict')) {
-      // Normal: the cache was behind, and the newer object is on its way.
+      // Conflicts are expected: the cache was stale, and the watch will deliver the newer object.
       this.metrics.conflicts++;
       this.#logger.debug(fields, 'reconcile had an outdated object, retrying');
     } else {
@@ -121,7 +124,7 @@ export class ControllerLoop {
     this.#queue.retry(key, askedPauseMs(error));
   }
 
-  /** Runs reconcile until it ends or reaches its time limit. */
+  /** Runs the reconcile function until it returns or times out. */
   async #reconcile(key: string, parent: AbortSignal): Promise<Result | undefined> {
     const limit = new LinkedAbort(parent);
     const timer = this.#clock.after(this.#definition.options.timeoutMs, () => {
@@ -131,7 +134,7 @@ export class ControllerLoop {
     const { signal } = limit;
     const client = fencedClient(this.#context.client, () => signal.throwIfAborted());
     try {
-      // A reconcile that goes on after its time limit is harmless: its client refuses to write.
+      // A reconcile that keeps running after its timeout is harmless, because its client rejects writes.
       const work = this.#definition.reconcile(key, { ...this.#context, key, client, signal });
       return (await Promise.race([work, rejectOnAbort(signal)])) ?? undefined;
     } finally {

@@ -1,9 +1,9 @@
 /**
- * How a controller is described: what it is about, what else makes it look again, and its reconcile
- * function. A description does nothing by itself; `ControllerRuntime` runs it.
+ * The builder API for controllers: the primary resource, the other resources to watch, and the reconcile
+ * function. It produces a definition, which `ControllerRuntime` runs.
  *
  *   controller(Job)
- *     .owns(Task)                                             // a change of a task wakes its job
+ *     .owns(Task)                                   // a change to a task enqueues its job
  *     .watches(Node, (node, caches) => caches.cache(Task).by('node', node.metadata.name).map(jobKeyOf))
  *     .options({ concurrency: 4 })
  *     .reconcile(async (job, context) => {
@@ -13,8 +13,9 @@
  *     });
  *
  * Data flow: informer change → predicate → keys → work queue → reconcile(object) → result.
- * Reconcile is level-based: it is told which object, never what happened, and compares what is with
- * what should be. It may be called at any time, any number of times, and be cut off between any two writes.
+ * Reconcile is level-based: it receives an object rather than an event, and compares the actual state with
+ * the desired state. It must be idempotent, because it may be called at any time and be interrupted between
+ * any two writes.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import { controllerOf, type KubeObject, keyOf } from '../api/meta/object-meta.ts';
@@ -27,29 +28,46 @@ import type { EventRecorder } from './event-recorder.ts';
 import type { Change, Informer } from './informer.ts';
 import type { IndexFunction, ObjectReader } from './object-cache.ts';
 
-/** When to look again even if nothing changes; nothing means only on a change. 0 or less: as after a failure. */
+/**
+ * Requests another reconcile after `requeueAfterMs`, even if nothing changes. A value of 0 or less requeues
+ * with the failure backoff.
+ */
 export interface Result {
   requeueAfterMs: number;
 }
 
-/** What a reconcile function gives: nothing, or when to look again. */
+/**
+ * The return type of a reconcile function: a Result to requeue the object, or nothing to wait for its next
+ * change.
+ */
 export type Reconciliation = Promise<Result | undefined> | Promise<void>;
 
-/** An error that trying again cannot cure: logged and counted, and quiet until the object changes. */
+/**
+ * An error that retrying cannot fix. It is logged and counted, and the object is not reconciled again until
+ * it changes.
+ */
 export class TerminalError extends Error {
   override name = 'TerminalError';
 }
 
 export interface Caches {
-  /** The shared cache of a kind this controller named with `owns`, `watches` or `reads`. */
+  /**
+   * Returns the shared cache of a kind. The controller must have declared the kind with `owns`, `watches` or
+   * `reads`.
+   */
   cache<T extends KubeObject>(resource: Resource<T>): ObjectReader<T>;
 }
 
 export interface ReconcileContext extends Caches {
   key: string;
-  /** Refuses calls once `signal` has aborted: work that was given up can no longer write. */
+  /**
+   * A client that rejects writes once `signal` has aborted, so that an abandoned reconcile cannot change
+   * anything.
+   */
   client: Client;
-  /** Aborts when the reconcile takes longer than `timeoutMs`, leadership is lost or the runtime stops hard. */
+  /**
+   * Aborts when the reconcile exceeds `timeoutMs`, leadership is lost, or the runtime is stopped forcibly.
+   */
   signal: AbortSignal;
   events: EventRecorder;
   clock: Clock;
@@ -58,36 +76,42 @@ export interface ReconcileContext extends Caches {
 }
 
 export interface ControllerOptions {
-  /** Different objects reconciled at the same time; default 4. */
+  /** The maximum number of objects to reconcile concurrently. Defaults to 4. */
   concurrency?: number;
-  /** One reconcile is given up after so long; default 60 s. */
+  /** The timeout of a single reconcile. Defaults to 60 s. */
   timeoutMs?: number;
-  /** Pause after a failed reconcile of a key; default 5 ms doubling to 5 minutes. */
+  /** The per-key retry backoff after a failed reconcile. Defaults to 5 ms, doubling up to 5 minutes. */
   backoff?: Backoff;
-  /** From a change to the reconcile, so that a burst costs few of them; default 0. */
+  /**
+   * The delay between a change and its reconcile, which coalesces a burst of changes into fewer reconciles.
+   * Defaults to 0.
+   */
   gatherMs?: number;
-  /** Default: the plural of the resource. */
+  /** The controller's name. Defaults to the plural name of the resource. */
   name?: string;
 }
 
 export type Predicate<T extends KubeObject> = (change: Change<T>) => boolean;
 
-/** Gives the keys to reconcile because of an object of another kind. */
+/** Maps a watched object to the keys of the primary objects to reconcile. */
 export type KeyMapping<T extends KubeObject> = (object: T, caches: Caches) => Iterable<string>;
 
-/** What sources are attached to: the runtime. */
+/** Provides the shared informers that sources register with. Implemented by the runtime. */
 export interface Informers {
   informer<T extends KubeObject>(resource: Resource<T>): Informer<T>;
 }
 
-/** Registers handlers that give keys to `enqueue`. Runs before the informers start. */
+/**
+ * An event source: registers informer handlers that pass keys to `enqueue`. Called before the informers
+ * start.
+ */
 export type Source = (informers: Informers, caches: Caches, enqueue: (key: string) => void) => void;
 
 export interface ControllerDefinition {
   name: string;
   options: Required<Omit<ControllerOptions, 'name'>>;
   sources: readonly Source[];
-  /** Every kind whose cache reconcile may read. */
+  /** The kinds whose caches the reconcile function may read. */
   resources: readonly Resource<KubeObject>[];
   reconcile: (key: string, context: ReconcileContext) => Reconciliation;
 }
@@ -96,7 +120,10 @@ export function controller<T extends KubeObject>(resource: Resource<T>): Control
   return new ControllerBuilder(resource);
 }
 
-/** Passes what changes what is wanted: new objects, deletions (also only asked for), new generations. */
+/**
+ * A predicate that accepts changes to the desired state: creation, deletion, and a new `generation` or
+ * `deletionTimestamp`.
+ */
 export const generationChanged: Predicate<KubeObject> = (change) =>
   change.type !== 'updated' ||
   change.object.metadata.generation !== change.old.metadata.generation ||
@@ -114,12 +141,12 @@ export class ControllerBuilder<T extends KubeObject> {
     this.#resources = [resource];
   }
 
-  /** Reconcile the owner when an object it controls (ownerReferences) changes. */
+  /** Reconciles the owner when an object that it controls (by ownerReferences) changes. */
   owns<O extends KubeObject>(owned: Resource<O>, predicate: Predicate<O> = () => true): this {
     return this.watches(owned, (object) => ownerKeys(object, this.#resource), predicate);
   }
 
-  /** Reconcile the keys that `map` gives when an object of another kind changes. */
+  /** Reconciles the keys that `map` returns when an object of another kind changes. */
   watches<O extends KubeObject>(
     resource: Resource<O>,
     map: KeyMapping<O>,
@@ -129,7 +156,7 @@ export class ControllerBuilder<T extends KubeObject> {
     this.#sources.push((informers, caches, enqueue) => {
       informers.informer(resource).onChange((change) => {
         if (!predicate(change)) return;
-        // The old state too: what an object pointed at before has to let go of it.
+        // Map the old state too, so that objects that are no longer referenced are also reconciled.
         if (change.type === 'updated') for (const key of map(change.old, caches)) enqueue(key);
         for (const key of map(change.object, caches)) enqueue(key);
       });
@@ -137,7 +164,9 @@ export class ControllerBuilder<T extends KubeObject> {
     return this;
   }
 
-  /** Reconcile may read the cache of this kind; its changes wake nobody. */
+  /**
+   * Lets the reconcile function read the cache of this kind. Changes to the kind do not trigger a reconcile.
+   */
   reads<O extends KubeObject>(resource: Resource<O>): this {
     this.#resources.push(resource);
     return this;
@@ -150,7 +179,7 @@ export class ControllerBuilder<T extends KubeObject> {
     return this;
   }
 
-  /** Which changes of the resource itself count; default all. */
+  /** Filters which changes to the primary resource trigger a reconcile. By default, all changes do. */
   when(predicate: Predicate<T>): this {
     this.#predicate = predicate;
     return this;
@@ -161,7 +190,10 @@ export class ControllerBuilder<T extends KubeObject> {
     return this;
   }
 
-  /** Ends the description. `reconcile` gets the newest cached object; keys of objects that are gone are dropped. */
+  /**
+   * Completes the definition. `reconcile` receives the latest cached object, and is not called for deleted
+   * objects.
+   */
   reconcile(reconcile: (object: T, context: ReconcileContext) => Reconciliation): ControllerDefinition {
     return this.reconcileKey((key, context) => {
       const object = context.cache(this.#resource).get(key);
@@ -169,7 +201,7 @@ export class ControllerBuilder<T extends KubeObject> {
     });
   }
 
-  /** Like `reconcile` for controllers that also care for keys whose object is gone. */
+  /** Like `reconcile`, but passes the key, and is also called for deleted objects. */
   reconcileKey(reconcile: (key: string, context: ReconcileContext) => Reconciliation): ControllerDefinition {
     const { name = this.#resource.plural, concurrency = 4, timeoutMs = 60_000 } = this.#options;
     const { backoff = { baseMs: 5, maxMs: 300_000 }, gatherMs = 0 } = this.#options;

@@ -1,12 +1,11 @@
 /**
- * Tells people what happened to an object: core/v1 Events, as `kubectl describe` shows them.
+ * Records core/v1 Events about objects, as shown by `kubectl describe`.
  *
  *   events.record(job, { type: 'Normal', reason: 'TaskCreated', message: 'created task web-0-0' });
  *
- * Invariant: `record` never throws and never waits. The same thing said again raises the count of one
- * Event instead of making another; one object cannot flood the cluster, and what waits to be written is
- * bounded (client-go's EventCorrelator). An Event's name is a digest of what it says, so a write whose
- * outcome is unknown can safely be tried again.
+ * Invariant: `record` never throws or blocks. As in client-go's EventCorrelator, a repeated event increments
+ * the count of the existing Event, events are rate-limited per object, and the queue is bounded. An Event's
+ * name is a hash of its contents, so a write with an unknown outcome is safe to retry.
  */
 import { createHash } from 'node:crypto';
 import { defaultNamespace } from '../api/kinds/names.ts';
@@ -25,61 +24,77 @@ import { WorkQueue } from './work-queue.ts';
 
 export interface Happening {
   type: 'Normal' | 'Warning';
-  /** One CamelCase word. */
+  /** A machine-readable CamelCase reason. */
   reason: string;
-  /** For people; cut at 1024 characters. */
+  /** A human-readable description, truncated to 1024 characters. */
   message: string;
-  /** Of the cluster, and concerned as well: the node that a task goes to. */
+  /** A second, cluster-scoped object that the event involves, such as the node that a task is bound to. */
   related?: { kind: string; name: string };
 }
 
 export interface EventRecorderOptions {
   client: Client;
-  /** Who says it. */
+  /** The name of the reporting component. */
   component: string;
-  /** The node it is on, of one that belongs to a node. */
+  /** The name of the node, for a component that runs per node. */
   host?: string;
   clock?: Clock;
   random?: Random;
   logger?: Logger;
-  /** Writes one object may cause at once, and seconds until it may cause one more; default 25 and 300. */
+  /**
+   * The per-object rate limit: a burst of `burst` writes (default 25), then one every `refillSeconds`
+   * (default 300).
+   */
   burst?: number;
   refillSeconds?: number;
 }
 
-/** One Event on the server, as far as this recorder knows. */
+/** The recorder's local state for one Event object on the server. */
 interface Entry {
-  /** What it says of what; similar things that are told as one have one in common. */
+  /**
+   * The deduplication key, derived from the object and the event's contents. Aggregated similar events share
+   * one key.
+   */
   id: string;
   key: ObjectKey & { namespace: string };
   object: KubeObject;
   happening: Happening;
   firstMs: number;
   lastMs: number;
-  /** Times it happened, and how many of them the server knows. */
+  /** The number of occurrences. `written` is how many of them have been sent to the server. */
   count: number;
   written: number;
 }
 
-/** Entries kept for counting; older ones start a new count on the server's Event. */
+/**
+ * The maximum number of entries cached for counting. The local count of an evicted entry starts again from
+ * zero.
+ */
 const maxEntries = 8192;
-/** Events that wait to be written; others are lost until some are. */
+/** The maximum number of queued events. Further events are dropped until the queue drains. */
 const maxWaiting = 4096;
-/** A namespace may have this many waiting even then, so that a flood in another one does not silence it. */
+/**
+ * The number of events that a namespace may queue even beyond `maxWaiting`, so that a flood in another
+ * namespace cannot starve it.
+ */
 const guaranteedWaiting = 100;
 const similar = { most: 10, windowMs: 600_000 };
 const similarPrefix = '(combined from similar events): ';
 const maxMessageLength = 1024;
 const maxTries = 8;
 /**
- * The first of a burst is written at once; what is said in this time after it, in one request. Two hundred a second, so
- * that telling what happened does not hold up what happens.
+ * The batching interval. The first event of a burst is written immediately, and later ones in one request per
+ * interval. This limits writes to 200 events per second, so that events do not slow down the cluster's real
+ * work.
  */
 const gatherMs = 500;
 const maxTogether = 100;
 
 export class EventRecorder {
-  /** For metrics: said and to be written, and not written for a limit or for failing. */
+  /**
+   * Metrics: `recorded` counts queued events, and `dropped` counts events lost to a limit or to write
+   * failures.
+   */
   recorded = 0;
   dropped = 0;
   readonly #client: Client;
@@ -90,7 +105,7 @@ export class EventRecorder {
   readonly #queue: WorkQueue;
   readonly #buckets: TokenBuckets;
   readonly #similar: SimilarEvents;
-  /** By id, as is the queue. */
+  /** The entries by deduplication key. The work queue uses the same keys. */
   readonly #entries = new RecentMap<string, Entry>(maxEntries);
   /** The ids in the queue, by namespace. */
   readonly #waiting = new Map<string, Set<string>>();
@@ -129,7 +144,7 @@ export class EventRecorder {
     entry.lastMs = this.#clock.now();
     const source =
       object.metadata.uid ?? `${object.kind}/${object.metadata.namespace}/${object.metadata.name}`;
-    // Counted all the same: the next write tells of it.
+    // The rate-limited occurrence is still counted, and the next write includes it.
     if (!this.#buckets.take(source)) {
       this.dropped++;
       return;
@@ -144,7 +159,7 @@ export class EventRecorder {
     return this;
   }
 
-  /** Writes what is left for up to `graceMs`, then lets go. */
+  /** Flushes queued events for up to `graceMs`, then discards the rest. */
   async stop({ graceMs = 1_000 } = {}): Promise<void> {
     this.#ending.abort();
     const graceOver = new AbortController();
@@ -176,7 +191,10 @@ export class EventRecorder {
     }
   }
 
-  /** Gives those that were new to the server, if it took them all; the others are written one by one. */
+  /**
+   * Creates the new Events among `ids` in one transaction and returns their entries, or none if it fails. The
+   * caller writes the rest individually.
+   */
   async #createTogether(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
     if (entries.length < 2) return [];
@@ -201,14 +219,18 @@ export class EventRecorder {
       entry.written = await (entry.written === 0 ? this.#create(entry) : this.#raise(entry));
       this.#queue.forget(id);
     } catch (error) {
-      // A namespace that is full or terminating stays so: retries would only delay the events of others.
+      // Do not retry Forbidden (the namespace is over quota or terminating): it persists, and retries would
+      // delay other events.
       if (this.#queue.failuresOf(id) < maxTries && !hasReason(error, 'Forbidden')) {
         this.#queue.retry(id);
         return;
       }
       this.#giveUp(id);
       const { name } = entry.key;
-      this.#logger.warn({ event: name, reason: entry.happening.reason, err: error }, 'event not written');
+      this.#logger.warn(
+        { event: name, reason: entry.happening.reason, err: error },
+        'failed to write the event',
+      );
     }
   }
 
@@ -217,7 +239,10 @@ export class EventRecorder {
     this.#queue.forget(id);
   }
 
-  /** Like `#raise` and `#adopt`, gives the count the server knows now; it may have grown here meanwhile. */
+  /**
+   * Creates the Event. Like `#raise` and `#adopt`, returns the count now stored on the server, which may lag
+   * the local count.
+   */
   async #create(entry: Entry): Promise<number> {
     const { count } = entry;
     try {
@@ -229,7 +254,7 @@ export class EventRecorder {
     }
   }
 
-  /** The same thing was said before this process knew of it: go on counting from there. */
+  /** Continues the count of an identical Event that already exists on the server. */
   async #adopt(entry: Entry): Promise<number> {
     const before = (await this.#client.get(Event, entry.key)).count ?? 1;
     const count = entry.count + before;
@@ -245,7 +270,7 @@ export class EventRecorder {
       return count;
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
-      // It expired on the server: begin a new count.
+      // The Event expired on the server, so start a new count.
       entry.count -= entry.written;
       entry.written = 0;
       entry.firstMs = entry.lastMs;
@@ -261,7 +286,7 @@ export class EventRecorder {
   #entryOf(object: KubeObject, { message, ...said }: Happening): Entry {
     const { type, reason } = said;
     const text = shortened(message);
-    // Each node has events of its own: it may not change those of another.
+    // Include the node in the key, because a node may not update another node's Events.
     const source = this.#host ? [this.#component, this.#host] : [this.#component];
     const group = [...source, ...identityOf(object), type, reason].join('\0');
     const areMany = this.#similar.areMany(group, text);

@@ -1,4 +1,7 @@
-/** Asks for the eviction of a task, within disruption budgets; if its job allows, its stand-in comes first (disruptions/stand-in.ts). */
+/**
+ * Requests the eviction of a task, subject to disruption budgets. If its job allows surge, a replacement task
+ * starts first (disruptions/stand-in.ts).
+ */
 import { moveReasonAnnotation, standInAnnotation, standInFirst } from '../api/kinds/disruptions/stand-in.ts';
 import { Task } from '../api/kinds/resources.ts';
 import { leavingCondition } from '../api/kinds/tasks/task-phase.ts';
@@ -6,13 +9,14 @@ import type { Client, DeleteParameters } from './client.ts';
 import { objectPath } from './resource-path.ts';
 
 export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeconds' | 'preconditions'> {
-  /** For people: why it has to leave. */
+  /** A human-readable reason for the eviction. */
   reason: string;
 }
 
 /**
- * `leaving`: it goes on until its stand-in is ready, or the time for that is over; then it may be asked again. Throws
- * ApiError TooManyRequests when a budget cannot spare it, NotFound, Conflict.
+ * Evicts a task. Returns `ending` if it is terminating, or `leaving` if it keeps running until its
+ * replacement is ready or times out; the caller may then evict it again. Throws ApiError TooManyRequests if a
+ * disruption budget forbids the eviction, NotFound or Conflict.
  */
 export async function evictTask(
   client: Client,

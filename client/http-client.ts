@@ -1,5 +1,6 @@
 /**
- * The Client over any transport: builds requests, reads answers, turns `v1.Status` into ApiErrors.
+ * Implements Client on top of a Transport: builds requests, parses responses, and converts `v1.Status`
+ * failures to ApiErrors.
  *
  *   const client = connect(await loadClusterConfig(paths));
  *   const web = await client.get(Job, { namespace: 'default', name: 'web' });
@@ -43,9 +44,9 @@ const patchTypes = {
 
 export interface HttpClientOptions {
   transport: Transport;
-  /** Names the program to the server; its part before "/" is the default field manager. */
+  /** The User-Agent header. The part before "/" is the default field manager. */
   userAgent?: string;
-  /** Called with each warning the server attaches to an answer. */
+  /** Called with each warning in a response from the server. */
   onWarning?: (text: string) => void;
 }
 
@@ -100,7 +101,7 @@ export class HttpClient implements Client {
     const path = withQuery(collectionPath(resource, namespace), { ...query });
     const list = (await this.#call(path, { signal })) as ObjectList<T>;
     const { apiVersion, kind } = resource;
-    // Kubernetes leaves the type out of the items of a typed list.
+    // Kubernetes omits `apiVersion` and `kind` from the items of a typed list.
     if (list.items[0]?.kind === undefined)
       for (const item of list.items) Object.assign(item, { apiVersion, kind });
     return list;
@@ -208,7 +209,7 @@ export class HttpClient implements Client {
     }
   }
 
-  /** A client on the same connections that passes the server's warnings to `onWarning` instead. */
+  /** Returns a client that shares this client's connections but passes server warnings to `onWarning`. */
   withWarningHandler(onWarning: (text: string) => void): HttpClient {
     return new HttpClient({ transport: this.#transport, userAgent: this.#userAgent, onWarning });
   }
@@ -246,7 +247,7 @@ export class HttpClient implements Client {
   }
 }
 
-/** A write as a request of its own, and as an operation of a transaction. */
+/** The HTTP form of a write, which is sent as a separate request or as one operation of a transaction. */
 interface Operation extends Pick<Call, 'method' | 'body' | 'contentType'> {
   path: string;
 }
@@ -280,7 +281,10 @@ function operationOf(write: Write, parameters: WriteParameters): Operation {
   }
 }
 
-/** What the object must still be at: done once, the same write finds another. */
+/**
+ * Returns the resourceVersion precondition of a write. Such a write is safe to retry, because it can succeed
+ * at most once.
+ */
 function versionOf(write: Write): string | undefined {
   if (write.verb === 'update') return write.object.metadata.resourceVersion;
   if (write.verb === 'delete') return write.options?.preconditions?.resourceVersion;
@@ -291,7 +295,7 @@ function writeQuery({ dryRun, fieldManager, fieldValidation }: WriteParameters):
   return { dryRun: dryRun ? 'All' : undefined, fieldManager, fieldValidation };
 }
 
-/** Text and bytes go as they are (YAML, prepared JSON), everything else as JSON. */
+/** Encodes a request body as JSON. Strings and buffers (YAML, pre-encoded JSON) are sent unchanged. */
 function encoded(body: unknown): string | Buffer {
   return typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body);
 }
@@ -301,7 +305,7 @@ function parsed({ status, body }: TransportAnswer): unknown {
     return JSON.parse(body.toString());
   } catch (error) {
     const begin = body.toString('utf8', 0, 200);
-    throw new ApiError('InternalError', `the answer (HTTP ${status}) is not JSON: ${begin}`, {}, error);
+    throw new ApiError('InternalError', `the response (HTTP ${status}) is not JSON: ${begin}`, {}, error);
   }
 }
 
@@ -313,14 +317,17 @@ function errorOf(answer: TransportAnswer): ApiError {
   return new ApiError(error.reason, error.message, { ...error.details, retryAfterSeconds: asked });
 }
 
-/** Proxies answer in their own words: then the beginning of the text is the message. */
+/**
+ * Parses an error response. If it is not a Status, as with errors from proxies, the start of the body becomes
+ * the message.
+ */
 function statusOf(body: Buffer): Partial<Status> {
   const text = body.toString();
   try {
     const answer = JSON.parse(text) as Partial<Status> | null;
     if (answer?.kind === 'Status') return answer;
   } catch {
-    // Not JSON: the text itself says what went wrong.
+    // The body is not JSON, so use its text as the error message.
   }
   return text.trim() === '' ? {} : { message: text.trim().slice(0, 500) };
 }

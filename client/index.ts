@@ -1,10 +1,13 @@
 /**
- * Gantry's SDK: everything a program needs to talk to a cluster or to be a part of its control plane.
+ * Gantry's SDK, for writing API clients, controllers and other control plane components.
  *
  *   import { connect, loadClusterConfig, ControllerRuntime, controller, Job, Task } from 'gantry';
  */
 export { defaultNamespace, nodeLeaseNamespace, systemNamespace } from '../api/kinds/names.ts';
-/** `Job`, `Queue` and all other kinds: values that name them to a client, and types of their objects. */
+/**
+ * `Job`, `Queue` and all other kinds. Each name is both a resource descriptor to pass to a client and the
+ * type of its objects.
+ */
 export * from '../api/kinds/resources.ts';
 export {
   ApiError,

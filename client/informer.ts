@@ -1,14 +1,14 @@
 /**
- * A live, local copy of one collection, and word of every change to it. Stands between the reflector,
- * which feeds it, and the handlers, which mostly put keys into a work queue.
+ * An informer maintains a local cache of one collection and notifies handlers of every change. A reflector
+ * feeds it, and its handlers typically add keys to a work queue.
  *
  *   const tasks = new Informer({ client, resource: Task });
  *   tasks.onChange(({ object }) => queue.add(keyOf(object)));
- *   tasks.start();  await tasks.whenSynced();  tasks.cache.get('default/web-0-0');
+ *   tasks.start(); await tasks.whenSynced(); tasks.cache.get('default/web-0-0');
  *
- * Invariant: the cache changes first, then handlers hear of it; the changes a handler hears, applied in
- * order, always give the cache. An object that was deleted and made again under its name is a deletion
- * and an addition, never an update. A handler that throws harms nobody else.
+ * Invariant: the cache is updated before handlers are notified, and replaying a handler's notifications in
+ * order reproduces the cache. An object that is deleted and recreated with the same name is reported as a
+ * deletion and an addition, never as an update. A handler that throws does not affect other handlers.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
@@ -20,11 +20,11 @@ import type { Client } from './client.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from './object-cache.ts';
 import { type ObjectEvent, Reflector, type ReflectorState, type Scope } from './reflector.ts';
 
-/** What happened to one object. Objects are shared: read them, never change them. */
+/** A change to one object. The objects are shared with the cache and must be treated as read-only. */
 export type Change<T extends KubeObject> =
   | { type: 'added'; object: T }
   | { type: 'updated'; object: T; old: T }
-  /** `object` is the last state; when the deletion fell into a gap of the watch, the last one known. */
+  /** `object` is the final state, or the last cached state if the watch missed the deletion. */
   | { type: 'deleted'; object: T };
 
 export type ChangeHandler<T extends KubeObject> = (change: Change<T>) => void;
@@ -33,7 +33,9 @@ export interface InformerOptions<T extends KubeObject> {
   client: Client;
   resource: Resource<T>;
   scope?: Scope;
-  /** Runs on each object before it is kept: drop what nobody reads, freeze it in tests. */
+  /**
+   * Transforms each object before it is cached, for example to drop unused fields or to freeze it in tests.
+   */
   transform?: (object: T) => T;
   pageSize?: number;
   stallMs?: number;
@@ -44,7 +46,7 @@ export interface InformerOptions<T extends KubeObject> {
 
 export class Informer<T extends KubeObject> {
   readonly resource: Resource<T>;
-  /** Changes delivered, and handlers that threw: for metrics. */
+  /** Metrics: `changes` counts delivered changes, and `handlerErrors` counts exceptions from handlers. */
   changes = 0;
   handlerErrors = 0;
   readonly #cache = new ObjectCache<T>();
@@ -70,7 +72,7 @@ export class Informer<T extends KubeObject> {
     return this.#cache;
   }
 
-  /** True once the first whole list is in the cache and its handlers have run; never false again. */
+  /** Whether the initial list has been cached and delivered to the handlers. Once true, it stays true. */
   get hasSynced(): boolean {
     return this.#hasSynced;
   }
@@ -79,7 +81,7 @@ export class Informer<T extends KubeObject> {
     return this.#reflector.state;
   }
 
-  /** The version the cache is at. */
+  /** The resourceVersion that the cache is synced to. */
   get resourceVersion(): string | undefined {
     return this.#reflector.resourceVersion;
   }
@@ -92,7 +94,10 @@ export class Informer<T extends KubeObject> {
     this.#cache.addIndex(name, valuesOf);
   }
 
-  /** Calls `handler` for every change from now on, after an `added` for each object already there. Returns the way out. */
+  /**
+   * Calls `handler` with an `added` change for each cached object, and then for every later change. Returns a
+   * function that removes the handler.
+   */
   onChange(handler: ChangeHandler<T>): () => void {
     this.#handlers.add(handler);
     for (const object of this.#cache.list()) this.#tell(handler, { type: 'added', object });
@@ -100,9 +105,9 @@ export class Informer<T extends KubeObject> {
   }
 
   /**
-   * Calls `handler` whenever the collection was listed anew, in the breath in which its changes are told, and before
-   * them: there may have been a restore of the store, and what was gone for good may be back. `isRestored`: there
-   * surely was one. Returns the way out.
+   * Calls `handler` after each list or relist, synchronously before the resulting changes are delivered. A
+   * relist may follow a restore from backup, so deleted objects can reappear; `isRestored` is true if a
+   * restore is certain. Returns a function that removes the handler.
    */
   onList(handler: (isRestored: boolean) => void): () => void {
     this.#listHandlers.add(handler);
@@ -154,7 +159,7 @@ export class Informer<T extends KubeObject> {
 
   #drop(arrived: T, changes: Change<T>[]): void {
     const known = this.#cache.get(keyOf(arrived));
-    // The end of an earlier object of that name says nothing about the one that is there now.
+    // Ignore the deletion of an earlier object with the same name but a different UID.
     if (!known || known.metadata.uid !== arrived.metadata.uid) return;
     this.#cache.remove(keyOf(arrived));
     changes.push({ type: 'deleted', object: this.#transform ? this.#transform(arrived) : arrived });
@@ -162,7 +167,8 @@ export class Informer<T extends KubeObject> {
 
   #deliver(changes: readonly Change<T>[]): void {
     this.changes += changes.length;
-    // A handler registered meanwhile has been told of these by its first `added`s.
+    // Copy the handlers: a handler registered during delivery already sees these changes in its initial
+    // `added` notifications.
     const handlers = [...this.#handlers];
     for (const change of changes) {
       for (const handler of handlers) this.#tell(handler, change);
@@ -177,7 +183,7 @@ export class Informer<T extends KubeObject> {
     };
     try {
       const result: unknown = handler(change);
-      // An async function passes as a handler too; its rejection must not end the process.
+      // A handler may be async. Catch its rejection, which would otherwise crash the process.
       if (result instanceof Promise) result.catch(report);
     } catch (error) {
       report(error);

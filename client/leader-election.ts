@@ -1,17 +1,19 @@
 /**
- * One of several candidates leads, by holding a Lease (client-go's leaderelection).
+ * Leader election based on a Lease, like client-go's leaderelection package.
  *
  *   const election = new LeaderElection({ client, lease: { namespace: 'kube-system', name: 'gantry-scheduler' },
  *     identity, onStarted: (signal) => buildRuntime(election.fence(client)).run(signal) });
  *   election.start();
  *
- * Nobody's wall clock counts. A candidate takes the lease when its record has not changed for
- * `leaseDurationMs` on the candidate's own monotonic clock; the leader counts from before it sent its
- * last good renewal and gives up after `renewDeadlineMs`, which is shorter.
- * Invariant: as long as monotonic clocks run at about the same speed, no two candidates have `isLeader`
- * true at the same moment, not even when a process is frozen and wakes up again. Only when somebody deletes the
- * lease, a candidate that never saw it may lead beside the last leader until that one looks again. Who saw it makes it
- * anew for an unknown holder, and waits that out: so all can tell one deletion from the next.
+ * Wall clocks are not used for decisions. A candidate acquires the lease after it has been unchanged for
+ * `leaseDurationMs` on the candidate's monotonic clock. The leader steps down `renewDeadlineMs`, which is
+ * shorter, after sending its last successful renewal.
+ *
+ * Invariant: if monotonic clocks run at about the same rate, `isLeader` is never true for two candidates at
+ * once, even if a process is paused and resumed. The exception is deletion of the Lease: a candidate that
+ * never observed it may lead alongside the old leader until that leader's next renewal. A candidate that did
+ * observe it recreates it with a placeholder holder and waits for that to expire, so that all candidates can
+ * distinguish successive deletions.
  */
 import { Lease } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -28,15 +30,24 @@ import { fencedClient } from './client-interceptor.ts';
 export interface LeaderElectionOptions {
   client: Client;
   lease: ObjectKey & { namespace: string };
-  /** Unique to this process: host name and something random. */
+  /**
+   * The candidate's identity, which must be unique to this process, such as the host name plus a random
+   * suffix.
+   */
   identity: string;
-  /** What others may know of the leader; stand on the lease. */
+  /** Annotations that the leader sets on the Lease, to publish information about itself. */
   annotations?: Readonly<Record<string, string>>;
-  /** The leader's work; `signal` aborts when leadership is lost or `stop` is called. */
+  /**
+   * Called when this candidate becomes the leader. `signal` aborts when leadership is lost or `stop` is
+   * called.
+   */
   onStarted: (signal: AbortSignal) => Promise<void> | void;
-  /** After the work of `onStarted` has ended. */
+  /** Called after leadership has ended and `onStarted` has returned. */
   onStopped?: () => void;
-  /** Default 15, 10 and 2 seconds. */
+  /**
+   * How long candidates wait before taking over an unrenewed lease. Defaults to 15 s; `renewDeadlineMs`
+   * defaults to 10 s and `retryPeriodMs` to 2 s.
+   */
   leaseDurationMs?: number;
   renewDeadlineMs?: number;
   retryPeriodMs?: number;
@@ -45,13 +56,16 @@ export interface LeaderElectionOptions {
   logger?: Logger;
 }
 
-/** Holds a lease that was deleted, until its time is over or the leader has it back. */
+/**
+ * The placeholder holder of a Lease recreated after deletion. It holds the lease until it expires or the
+ * leader reclaims it.
+ */
 const unknownHolder = 'unknown';
 
-/** One term of leadership: from the first good renewal until it ends for whatever reason. */
+/** One term of leadership, from acquiring the lease until losing or releasing it. */
 interface Term {
   abort: AbortController;
-  /** `isLeader` holds before this moment (monotonic). */
+  /** The monotonic time at which `isLeader` becomes false, unless the lease is renewed. */
   untilMs: number;
   timer: Timer;
   work: Promise<void>;
@@ -59,7 +73,7 @@ interface Term {
 
 export class LeaderElection {
   readonly identity: string;
-  /** Times this candidate became leader: for metrics. */
+  /** The number of times this candidate has become the leader, for metrics. */
   terms = 0;
   readonly #options: LeaderElectionOptions;
   readonly #leaseDurationMs: number;
@@ -70,13 +84,13 @@ export class LeaderElection {
   readonly #logger: Logger;
   readonly #loop: Loop;
   #term: Term | undefined;
-  /** Work of the last term: it must be over before a new one begins. */
+  /** Resolves when the previous term's work has stopped. A new term must wait for it. */
   #endingWork: Promise<void> = Promise.resolve();
-  /** The lease as last seen, also when it is gone since. */
+  /** The last observed Lease, retained even after the Lease is deleted. */
   #observed: Lease | undefined;
-  /** Undefined while there is none. */
+  /** The last observed resourceVersion of the Lease, or undefined if the Lease does not exist. */
   #observedVersion: string | undefined;
-  /** When it was first seen in that state (monotonic). */
+  /** The monotonic time at which `#observedVersion` was first observed. */
   #observedMs = 0;
 
   constructor(options: LeaderElectionOptions) {
@@ -100,27 +114,31 @@ export class LeaderElection {
     });
   }
 
-  /** True while this candidate may act as leader, at this very moment. */
+  /** Whether this candidate is the leader right now. */
   get isLeader(): boolean {
     const term = this.#term;
     return term !== undefined && !term.abort.signal.aborted && this.#clock.monotonicMs() < term.untilMs;
   }
 
-  /** Who holds the lease, as last seen; undefined when nobody does, or nobody knows since it was deleted. */
+  /**
+   * The identity of the last observed leader. Undefined if the lease is not held, or if its holder is unknown
+   * after a deletion.
+   */
   get leaderIdentity(): string | undefined {
     const holder = this.#observed?.spec.holderIdentity;
     return holder === unknownHolder ? undefined : holder || undefined;
   }
 
-  /** What the holder tells of itself on the lease, as last seen. */
+  /** The annotations that the leader published on the Lease, as last observed. */
   get leaderAnnotations(): Readonly<Record<string, string>> {
     return this.#observed?.metadata.annotations ?? {};
   }
 
-  /** A client that writes only while this candidate leads. */
+  /** Returns a client that rejects writes unless this candidate is the leader. */
   fence(client: Client): Client {
     return fencedClient(client, () => {
-      if (!this.isLeader) throw new ApiError('ServiceUnavailable', `${this.identity} does not lead any more`);
+      if (!this.isLeader)
+        throw new ApiError('ServiceUnavailable', `${this.identity} is no longer the leader`);
     });
   }
 
@@ -129,7 +147,10 @@ export class LeaderElection {
     return this;
   }
 
-  /** Ends the work, then gives the lease back, so that the next leader need not wait for it to run out. */
+  /**
+   * Stops the leader's work and then releases the lease, so that the next leader does not have to wait for it
+   * to expire.
+   */
   async stop(): Promise<void> {
     await this.#loop.stop();
     const led = this.isLeader;
@@ -138,15 +159,15 @@ export class LeaderElection {
     if (led) await this.#release();
   }
 
-  /** Tries to get or keep the lease. Gives the pause before the next try. */
+  /** Tries to acquire or renew the lease. Returns the delay before the next attempt. */
   async #turn(signal: AbortSignal): Promise<number> {
     const request = new LinkedAbort(signal);
-    // A request must not take the time that belongs to the next try.
+    // Time out after half the renew deadline, to leave time for another attempt.
     const limit = this.#clock.after(this.#renewDeadlineMs / 2, () => request.abort());
     try {
       await this.#acquireOrRenew(request.signal);
     } catch (error) {
-      // Another candidate was faster; the next turn sees what it wrote.
+      // Another candidate won the race. The next attempt reads the updated Lease.
       if (!hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     } finally {
       limit.cancel();
@@ -159,7 +180,7 @@ export class LeaderElection {
     const lease = await this.#read(signal);
     this.#observe(lease);
     if (lease && ![this.identity, unknownHolder].includes(lease.spec.holderIdentity ?? ''))
-      this.#endTerm('somebody else took the lease');
+      this.#endTerm('another candidate acquired the lease');
     if (!lease && this.#observed && !this.isLeader) {
       await this.#replaceDeleted(this.#observed, signal);
       return;
@@ -209,7 +230,10 @@ export class LeaderElection {
     return this.#clock.monotonicMs() >= this.#observedMs + this.#durationOf(lease);
   }
 
-  /** The holder's promise counts, not ours: candidates may be configured differently. */
+  /**
+   * Returns the duration recorded in the Lease in preference to the local setting, because candidates may be
+   * configured differently.
+   */
   #durationOf(lease: Lease): number {
     return (lease.spec.leaseDurationSeconds ?? 0) * 1000 || this.#leaseDurationMs;
   }
@@ -227,7 +251,7 @@ export class LeaderElection {
     };
   }
 
-  /** A renewal sent at `sentMs` was good. */
+  /** Starts or extends the leadership term after a successful renewal that was sent at `sentMs`. */
   #renewTerm(sentMs: number): void {
     const untilMs = sentMs + this.#renewDeadlineMs;
     const leftMs = untilMs - this.#clock.monotonicMs();
@@ -270,8 +294,8 @@ export class LeaderElection {
       const spec = { ...lease.spec, holderIdentity: '', leaseDurationSeconds: 1 };
       await this.#options.client.update(Lease, { ...lease, spec });
     } catch (error) {
-      // Somebody waits out the lease instead.
-      this.#logger.debug({ err: error, lease: this.#options.lease.name }, 'lease not released');
+      // Not fatal: the next leader waits for the lease to expire instead.
+      this.#logger.debug({ err: error, lease: this.#options.lease.name }, 'failed to release the lease');
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * What a framework says to its master, one call after the other, and what it knows of its offers and tasks.
+ * Sends a framework's calls to the Mesos master sequentially, and tracks its offers and tasks.
  *
- * Invariant: an offer is answered at most once.
+ * Invariant: an offer is accepted or declined at most once.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { SchedulerCall, TaskStatus } from '../mesos/messages.ts';
@@ -13,20 +13,20 @@ import { type TaskLaunch, taskInfoOf } from './task-launch.ts';
 export interface CallsOptions {
   id: string | undefined;
   onError: (error: unknown) => void;
-  /** The program wants no more: resolves when its handlers have returned. */
+  /** Called when the program calls `finish`. Resolves when the pending handlers have returned. */
   onFinish: () => Promise<void>;
-  /** The master has been told. */
+  /** Called after the TEARDOWN call has been sent to the master. */
   onFinished: () => void;
 }
 
-/** Its functions are on their own: programs take them out of the object. */
+/** Implements FrameworkActions with arrow functions, so that programs can destructure them. */
 export class FrameworkCalls implements FrameworkActions {
   id: string;
   readonly #options: CallsOptions;
   #connection: MasterConnection | undefined;
-  /** Ids of those that stand and were not answered. */
+  /** The IDs of outstanding offers that have not been accepted or declined. */
   readonly #offers = new Set<string>();
-  /** Those that were launched or told of and have not ended, with their nodes. */
+  /** The node of each non-terminal task that was launched or appeared in a status update, by task ID. */
   readonly #tasks = new Map<string, string>();
   #sent: Promise<void> = Promise.resolve();
   #isOver = false;
@@ -36,7 +36,10 @@ export class FrameworkCalls implements FrameworkActions {
     this.id = options.id ?? '';
   }
 
-  /** There is a master to talk to. Gives whether it may know of tasks of this framework. */
+  /**
+   * Records a new connection to the master. Returns whether the framework was registered before, and so may
+   * already have tasks.
+   */
   registered(connection: MasterConnection, id: string): boolean {
     const isKnown = this.id !== '';
     this.#connection = connection;
@@ -66,7 +69,10 @@ export class FrameworkCalls implements FrameworkActions {
     else if (agent_id) this.#tasks.set(task_id.value, agent_id.value);
   }
 
-  /** Also after tasks whose launch was cut off; without any, after all that the master knows. */
+  /**
+   * Sends a RECONCILE call for the tasks, including any whose launch was interrupted. With no tasks, the
+   * master reports all that it knows.
+   */
   askForTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
     const references = [...tasks].map(([id, node]) => ({
       task_id: { value: id },
@@ -77,7 +83,7 @@ export class FrameworkCalls implements FrameworkActions {
 
   readonly launch = (offers: Offer | readonly Offer[], tasks: readonly TaskLaunch[]): void => {
     const node = [offers].flat()[0]?.node ?? '';
-    // What is wrong with a task is thrown before the offers are used.
+    // Convert the tasks first, so that an invalid task throws before the offers are consumed.
     const task_infos = tasks.map((task) => taskInfoOf(task, node));
     const launched = tasks.map(({ id }) => [id, node] as const);
     for (const [id] of launched) this.#tasks.set(id, node);
@@ -117,12 +123,15 @@ export class FrameworkCalls implements FrameworkActions {
   readonly call = (call: SchedulerCall): void => this.#send(call, () => {});
 
   #send(call: SchedulerCall, failed: () => void): void {
-    // Whoever still answers an offer need not know that nobody listens any more.
+    // Silently drop calls after `finish`, because a handler may still be responding to an offer.
     if (this.#isOver) return;
     this.#sent = this.#sent.then(async () => {
       try {
         if (!this.#connection)
-          throw new ApiError('ServiceUnavailable', `${call.type}: there is no connection to a master`);
+          throw new ApiError(
+            'ServiceUnavailable',
+            `cannot send ${call.type}: not connected to a Mesos master`,
+          );
         await this.#connection.call({ framework_id: { value: this.id }, ...call });
       } catch (error) {
         this.#options.onError(error);

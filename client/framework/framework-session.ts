@@ -1,10 +1,11 @@
 /**
- * A framework at work: subscribes, hands events to the program, and sends what it answers.
+ * A running framework: subscribes to the Mesos master, dispatches events to the program's handlers, and sends
+ * their calls.
  *
- *   master ──events──▶ handlers ──▶ calls, one after the other ──▶ master
+ *   master ──events──▶ handlers ──▶ calls, in order ──▶ master
  *
- * Invariant: an update is acknowledged only after its handler has returned; an offer that its handler did not use is given
- * back.
+ * Invariant: a status update is acknowledged only after its handler has returned. Offers that the handler did
+ * not use are declined.
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -18,16 +19,16 @@ import { MasterConnection } from './master-connection.ts';
 import { type FrameworkOffer, offerOf } from './offer.ts';
 import { taskUpdateOf } from './task-launch.ts';
 
-/** A connection that breaks is no end: its tasks run on for so long at least. */
+/** The minimum failover timeout, so that a framework's tasks survive a broken connection. */
 const shortestFailoverSeconds = 60;
-/** After a connection that was good. */
+/** The delay before reconnecting after an established connection closes. */
 const reconnectMs = 500;
 
 export class FrameworkSession {
   readonly #options: FrameworkOptions;
   readonly #handlers: FrameworkHandlers;
   readonly #calls: FrameworkCalls;
-  /** Handlers that are called one after the other. */
+  /** The promise chain that runs event handlers sequentially. */
   #events: Promise<void> = Promise.resolve();
   #end: (error?: ApiError) => void = () => {};
 
@@ -71,7 +72,7 @@ export class FrameworkSession {
     }
   }
 
-  /** Until the connection ends. */
+  /** Subscribes to the master and processes events until the connection closes. */
   async #subscribe(signal: AbortSignal): Promise<void> {
     let isRegistered = false;
     try {
@@ -153,7 +154,7 @@ export class FrameworkSession {
     }
   }
 
-  /** Beside other events, as the handler may wait for some. */
+  /** Runs the offer handler concurrently with other handlers, because it may wait for other events. */
   async #offer(offers: readonly FrameworkOffer[]): Promise<void> {
     this.#calls.offered(offers);
     try {
@@ -186,7 +187,7 @@ export class FrameworkSession {
     if (handler) this.#inTurn(async () => handler(event, this.#calls));
   }
 
-  /** Handlers see events in their order, one at a time. */
+  /** Queues a handler call, so that handlers receive events in order, one at a time. */
   #inTurn(act: () => Promise<void>): void {
     this.#events = this.#events.then(act).catch((error: unknown) => this.#report(error));
   }
@@ -194,7 +195,7 @@ export class FrameworkSession {
   #report(error: unknown): void {
     const { logger = stderrLogger, name } = this.#options;
     const log = (problem: unknown): void =>
-      logger.error({ err: problem, framework: name }, 'a framework failed');
+      logger.error({ err: problem, framework: name }, 'a framework handler or call failed');
     const { error: handler } = this.#handlers;
     if (!handler) log(error);
     else

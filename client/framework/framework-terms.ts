@@ -1,4 +1,4 @@
-/** What a program says of its framework, and what it is given to act with. */
+/** The options, actions and event handlers of a Mesos framework. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -8,41 +8,50 @@ import type { TaskLaunch, TaskUpdate } from './task-launch.ts';
 
 export interface FrameworkOptions {
   name: string;
-  /** For whom it is offered room; default `*`. */
+  /** The Mesos role to receive offers for. Defaults to `*`. */
   role?: string;
-  /** `http://127.0.0.1:5050`; default: the one that leads in the cluster of the kubeconfig, as kubectl has it. */
+  /**
+   * The master's URL, such as `http://127.0.0.1:5050`. Defaults to the leading master of the current
+   * kubeconfig context's cluster.
+   */
   master?: string | undefined;
-  /** That of an earlier run, to take over its tasks. */
+  /** The framework ID of an earlier run, to take over its tasks. */
   id?: string | undefined;
-  /** How long its tasks run on when `run` has ended, so that another may take over. Default: they end with it. */
+  /**
+   * How long the tasks keep running after `run` returns, so that another instance can take over. By default,
+   * they are killed when it returns.
+   */
   failoverSeconds?: number;
-  /** Who it is, where the master asks. */
+  /** The principal to authenticate as, with `secret`, if the master requires authentication. */
   principal?: string;
   secret?: string;
-  /** The authority of the master's certificate, in PEM; default: the system's. */
+  /** The PEM-encoded CA certificate that verifies the master. Defaults to the system's CAs. */
   ca?: string;
-  /** What else Mesos' FrameworkInfo can say; it counts more than the above. */
+  /** Additional Mesos FrameworkInfo fields, which override the options above. */
   mesos?: Partial<FrameworkInfo>;
   clock?: Clock;
   random?: Random;
   logger?: Logger;
 }
 
-/** What a framework can do. The master is told in this order; what comes of it arrives as events. */
+/**
+ * The calls that a framework can make. They are sent to the master in order, and their results arrive as
+ * events.
+ */
 export interface FrameworkActions {
-  /** Given by the master; `id` of a later run. */
+  /** The framework ID that the master assigned. Pass it as the `id` option to resume in a later run. */
   readonly id: string;
-  /** Starts tasks on one node, which has made these offers. What they leave is offered again. */
+  /** Launches tasks using offers from a single node. Unused resources are offered again. */
   launch(offers: Offer | readonly Offer[], tasks: readonly TaskLaunch[]): void;
-  /** Offers that a handler has not used are given back by themselves. */
+  /** Declines offers. Offers that the offer handler does not use are declined automatically. */
   decline(offers: Offer | readonly Offer[], options?: { refuseSeconds?: number }): void;
   kill(taskId: string): void;
-  /** No more offers until `revive`, which also brings those that were declined. */
+  /** Stops offers until `revive` is called. `revive` also clears the filters of declined offers. */
   suppress(): void;
   revive(): void;
-  /** Ends the framework and its tasks; then `run` resolves. */
+  /** Tears down the framework and kills its tasks, after which `run` resolves. */
   finish(): void;
-  /** Any other call of Mesos' scheduler API. */
+  /** Sends any other call of the Mesos scheduler API. */
   call(call: SchedulerCall): void;
 }
 

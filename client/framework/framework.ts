@@ -1,6 +1,6 @@
 /**
- * A scheduler of one's own: is offered room on nodes, and answers with tasks. It speaks Mesos' scheduler API, to
- * `gantry mesos` or to a master of Mesos.
+ * Builds a custom scheduler (a Mesos framework) that receives resource offers and launches tasks on them. It
+ * uses the Mesos scheduler API, so it works with both `gantry mesos` and an Apache Mesos master.
  *
  *   await framework({ name: 'crawler' })
  *     .onOffers((offers, { launch }) => launch(offers[0], [{ id: 'first', command: 'date', requests: { cpu: 0.1 } }]))
@@ -12,24 +12,30 @@ import type { FrameworkHandlers, FrameworkOptions, Handler } from './framework-t
 import type { FrameworkOffer } from './offer.ts';
 import type { TaskUpdate } from './task-launch.ts';
 
-/** Each event has one handler; one that is set again replaces the one before. */
+/** Registers a framework's event handlers. Each event has one handler; registering another replaces it. */
 export interface FrameworkProgram {
-  /** Also after each time that the connection was lost. */
+  /** Sets the handler that is called after each subscription to the master, including reconnects. */
   onRegistered(handler: Handler<{ id: string }>): this;
   onOffers(handler: Handler<readonly FrameworkOffer[]>): this;
-  /** The offer does not stand any more. */
+  /** Sets the handler that is called when the master withdraws an offer. */
   onRescinded(handler: Handler<{ offerId: string }>): this;
-  /** One after the other. What was told may be told again, as after a lost connection, or when the handler threw. */
+  /**
+   * Sets the handler for task status updates, which are delivered one at a time. An update may be
+   * redelivered, for example after a reconnect or if the handler throws.
+   */
   onStatus(handler: Handler<TaskUpdate>): this;
-  /** From an executor. */
+  /** Sets the handler for messages from executors. */
   onMessage(handler: Handler<{ node: string; executor: string; data: Buffer }>): this;
-  /** A node is gone, or one executor on it. */
+  /** Sets the handler that is called when a node or an executor is lost. */
   onLost(handler: Handler<{ node: string; executor?: string }>): this;
-  /** A handler threw, or the master refused a call; it goes on. Default: logged. */
+  /**
+   * Sets the handler for exceptions from other handlers and for calls that the master rejects. The framework
+   * keeps running. By default, errors are logged.
+   */
   onError(handler: Handler<Error>): this;
   /**
-   * Resolves after `finish`, or when `signal` aborts. Subscribes again whenever the connection is lost. Throws ApiError
-   * when the master will not have it.
+   * Runs the framework until `finish` is called or `signal` aborts, and resubscribes whenever the connection
+   * is lost. Throws ApiError if the master rejects the framework.
    */
   run(signal?: AbortSignal): Promise<void>;
 }

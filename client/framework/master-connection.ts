@@ -1,6 +1,6 @@
 /**
- * One connection to a master of Mesos: the stream of events that a subscription is answered with, and calls beside it.
- * Whoever does not lead says who does, and is left for that one.
+ * A connection to a Mesos master: the event stream of a subscription, and separate requests for calls.
+ * Follows redirects from a non-leading master to the leader.
  */
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -12,16 +12,16 @@ import type { SchedulerCall, SchedulerEvent } from '../mesos/messages.ts';
 import { RecordReader } from '../mesos/record-io.ts';
 
 export interface MasterAccess {
-  /** `principal:secret`, where the master asks for them. */
+  /** The credentials as `principal:secret`, if the master requires authentication. */
   credentials?: string;
-  /** PEM, where the master's certificate is of an authority of its own. */
+  /** The PEM-encoded CA certificate, if a private CA issued the master's certificate. */
   ca?: string;
   clock: Clock;
 }
 
 const path = '/api/v1/scheduler';
 const maxRedirects = 5;
-/** For an answer, and for the next event at first; then the master says how often it gives a sign. */
+/** The timeout for a response, and for the next event until the master reports its heartbeat interval. */
 const deadlineMs = 30_000;
 const missedHeartbeats = 4;
 
@@ -30,18 +30,22 @@ export class MasterConnection {
   #url: string;
   #streamId = '';
 
-  /** `url`: `http://127.0.0.1:5050` */
+  /** `url` is the master's base URL, such as `http://127.0.0.1:5050`. */
   constructor(url: string, access: MasterAccess) {
     this.#url = url;
     this.#access = access;
   }
 
-  /** Ends when the master ends it or goes silent. Throws ApiError; BadRequest and the like mean that trying again is of no use. */
+  /**
+   * Yields events until the master closes the stream. Throws ApiError on failure, including missed
+   * heartbeats. Errors such as BadRequest are not retryable.
+   */
   async *subscribe(call: SchedulerCall, signal: AbortSignal): AsyncGenerator<SchedulerEvent> {
     const answer = await this.#leaderAnswer(call, signal);
     this.#streamId = String(answer.headers['mesos-stream-id'] ?? '');
     const records = new RecordReader();
-    const give = (): void => void answer.destroy(new ApiError('Timeout', 'the master has gone silent'));
+    const give = (): void =>
+      void answer.destroy(new ApiError('Timeout', 'the Mesos master stopped sending heartbeats'));
     let watchdog = new Watchdog(this.#access.clock, deadlineMs, give);
     try {
       for await (const chunk of answer) {
@@ -64,7 +68,7 @@ export class MasterConnection {
     }
   }
 
-  /** Resolves when the master has taken it. */
+  /** Sends a call, and resolves when the master has accepted it. */
   async call(call: SchedulerCall): Promise<void> {
     const answer = await this.#send(call, { headers: { 'mesos-stream-id': this.#streamId } });
     const text = await textOf(answer);
@@ -80,7 +84,10 @@ export class MasterConnection {
       if (answer.statusCode !== 307 || !location) throw refusal(answer, text);
       this.#url = new URL(location, this.#url).origin;
     }
-    throw new ApiError('ServiceUnavailable', 'the masters do not agree on who leads');
+    throw new ApiError(
+      'ServiceUnavailable',
+      'too many redirects: the Mesos masters disagree about which one is the leader',
+    );
   }
 
   #send(
@@ -103,8 +110,11 @@ export class MasterConnection {
     };
     return new Promise((resolve, reject) => {
       const outgoing: ClientRequest = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, options);
-      const limit = clock.after(deadlineMs, () => outgoing.destroy(new Error('no answer in time')));
-      // Not by the option `signal`: its error would go to a socket whose answer is complete, where nobody listens for it.
+      const limit = clock.after(deadlineMs, () =>
+        outgoing.destroy(new Error('timed out waiting for a response')),
+      );
+      // Do not use the `signal` option: after the response completes, it would emit an error on a socket that
+      // has no error listener.
       const abort = (): void => void outgoing.destroy();
       signal?.addEventListener('abort', abort, { once: true });
       outgoing.once('close', () => signal?.removeEventListener('abort', abort));

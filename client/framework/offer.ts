@@ -1,10 +1,15 @@
-/** What a node has for tasks at this moment, as it is offered to a scheduler of one's own: plain data. */
+/**
+ * Resource offers as plain data: the resources of a node that are currently available to a custom scheduler.
+ */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { amountsOf, portsOf, unitOf } from '../mesos/amounts.ts';
 import type { Attribute, Offer as MesosOffer, Range, Resource } from '../mesos/messages.ts';
 
-/** By resource, as in manifests: `{cpu: 0.5, memory: '64Mi'}`; plain numbers are cores and whole units (bytes). */
+/**
+ * Quantities by resource name, as in manifests: `{cpu: 0.5, memory: '64Mi'}`. Plain numbers are cores for
+ * CPU, and base units (bytes) otherwise.
+ */
 export type Quantities = Readonly<Record<string, number | string>>;
 
 /** Ports from `begin` to `end`, both included. */
@@ -15,13 +20,16 @@ export interface Offer {
   node: string;
   resources: Quantities;
   ports?: readonly PortRange[];
-  /** Of the node; Mesos calls them attributes. */
+  /** The node's labels, which Mesos calls attributes. */
   labels?: Readonly<Record<string, string>>;
 }
 
-/** As a framework gets it. */
+/** An offer as passed to a framework's offer handler, with the original Mesos offer in `mesos`. */
 export interface FrameworkOffer extends Offer {
-  /** cpu in cores, all else in whole units: `{cpu: 2.5, memory: 1073741824}`. What is reserved stands in `mesos` alone. */
+  /**
+   * The unreserved resources, with CPU in cores and the rest in base units: `{cpu: 2.5, memory: 1073741824}`.
+   * Reserved resources appear only in `mesos`.
+   */
   resources: Readonly<Record<string, number>>;
   ports: readonly PortRange[];
   labels: Readonly<Record<string, string>>;
@@ -40,7 +48,9 @@ export function offerOf(mesos: MesosOffer): FrameworkOffer {
   };
 }
 
-/** A task has to say for whom else it is. */
+/**
+ * Returns whether a resource is unreserved. To use a reserved resource, a task must specify the reservation.
+ */
 function isFreeForAll({ role = '*', reservations = [] }: Resource): boolean {
   return role === '*' && reservations.length === 0;
 }
@@ -54,7 +64,10 @@ function labelsOf(attributes: readonly Attribute[]): Record<string, string> {
   );
 }
 
-/** What a task asks for, in Mesos' words; Mesos counts thousandths of everything. */
+/**
+ * Converts a task's requests and ports to Mesos resources, rounded down to the three decimal places that
+ * Mesos supports.
+ */
 export function resourcesOf(requests: Quantities, ports: readonly number[]): Resource[] {
   const scalars = Object.entries(resourceAmounts(requests)).map(([name, amount]): Resource => {
     const [theirs, unit] = unitOf(name);

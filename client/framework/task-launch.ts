@@ -1,32 +1,35 @@
-/** Tasks of a framework on their way to the master, and what comes back of them: in our terms, with Mesos' beside them. */
+/**
+ * Converts task launches to Mesos TaskInfo, and Mesos TaskStatus to task updates. The `mesos` field of each
+ * type exposes the raw message.
+ */
 import type { TaskInfo, TaskState, TaskStatus } from '../mesos/messages.ts';
 import { type Quantities, resourcesOf } from './offer.ts';
 
-/** One to start on an offer. */
+/** A task to launch on an offer. */
 export interface TaskLaunch {
-  /** Unique among the framework's tasks that run. */
+  /** The task ID, which must be unique among the framework's active tasks. */
   id: string;
-  /** A line for a shell, or a program and its arguments. */
+  /** A shell command line, or an array of a program and its arguments. */
   command?: string | readonly string[];
-  /** Without one it sees the programs of its node. */
+  /** The container image. If unset, the task uses the programs installed on its node. */
   image?: string;
   env?: Readonly<Record<string, string>>;
   requests: Quantities;
-  /** Of those that are offered. */
+  /** The ports to allocate, chosen from the offer's port ranges. */
   ports?: readonly number[];
   labels?: Readonly<Record<string, string>>;
-  /** What else Mesos' TaskInfo can say; it counts more than the above. */
+  /** Additional Mesos TaskInfo fields, which override the fields above. */
   mesos?: Partial<TaskInfo>;
 }
 
 export type TaskPhase = 'Pending' | 'Running' | 'Succeeded' | 'Failed' | 'Unknown';
 
-/** What became of a task. */
+/** A status update for a task. */
 export interface TaskUpdate {
   id: string;
-  /** Unknown: its node cannot be reached, or nobody knows the task. */
+  /** The task's phase. `Unknown` means that its node is unreachable or the master does not know the task. */
   phase: TaskPhase;
-  /** It will not run any more: its id may be used again. */
+  /** Whether the task is in a terminal state, after which its ID may be reused. */
   hasEnded: boolean;
   message?: string;
   mesos: TaskStatus;
@@ -51,7 +54,10 @@ export function taskInfoOf(launch: TaskLaunch, node: string): TaskInfo {
   };
 }
 
-/** For exec(3), a program is its own first argument. */
+/**
+ * Converts a command to Mesos CommandInfo. As with exec(3), the arguments include the program itself as
+ * argv[0].
+ */
 function commandOf(command: TaskLaunch['command']): TaskInfo['command'] {
   if (command === undefined) return { shell: false };
   if (typeof command === 'string') return { value: command };

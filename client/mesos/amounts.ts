@@ -1,6 +1,6 @@
 /**
- * Mesos' resources as Gantry's amounts and back: cpus are thousandths here, mem and disk MiB there and bytes here. Ports
- * are ranges, and no amount.
+ * Converts between Mesos resources and Gantry's resource amounts. Mesos measures CPU in cores and memory and
+ * disk in MiB; Gantry uses millicores and bytes. Ports are ranges and are handled separately.
  */
 import { gpuMilli, wholeDevice } from '../../api/kinds/tasks/devices.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -8,7 +8,7 @@ import type { Range, Resource } from './messages.ts';
 
 const mebibyte = 1024 ** 2;
 
-/** By Mesos' name: the resource here, and how many of its units one of Mesos' is. */
+/** Maps a Mesos resource name to the Gantry resource name and the number of Gantry units per Mesos unit. */
 const units: Readonly<Record<string, readonly [string, number]>> = {
   cpus: ['cpu', 1000],
   mem: ['memory', mebibyte],
@@ -16,7 +16,7 @@ const units: Readonly<Record<string, readonly [string, number]>> = {
   gpus: [gpuMilli, wholeDevice],
 };
 
-/** Mesos' name of a resource here, and how many of our units one of Mesos' is. */
+/** Returns the Mesos name of a Gantry resource, and the number of Gantry units per Mesos unit. */
 export function unitOf(resource: string): readonly [string, number] {
   const [theirs, [, unit]] = Object.entries(units).find(([, [here]]) => here === resource) ?? [
     resource,
@@ -25,19 +25,24 @@ export function unitOf(resource: string): readonly [string, number] {
   return [theirs, unit];
 }
 
-/** What the scalars among the resources come to. Others than those above keep their name and count whole. */
+/**
+ * Sums the scalar resources as Gantry amounts. Resources not listed in `units` keep their name and are
+ * rounded up to whole units.
+ */
 export function amountsOf(resources: readonly Resource[]): ResourceAmounts {
   const amounts: ResourceAmounts = {};
   for (const { name, scalar } of resources) {
     if (!scalar) continue;
     const [here, unit] = units[name] ?? [name, 1];
-    // Mesos counts thousandths of everything; what they come to here is whole.
+    // Mesos scalars have three decimal places. Gantry amounts are integers, so round up.
     amounts[here] = (amounts[here] ?? 0) + Math.ceil(Math.round(scalar.value * 1000) * (unit / 1000));
   }
   return amounts;
 }
 
-/** The amounts as scalars, memory and disk in whole MiB. Nothing is offered of which there is nothing. */
+/**
+ * Converts amounts to Mesos scalars, rounding memory and disk down to whole MiB. Zero amounts are omitted.
+ */
 export function scalarsOf(amounts: ResourceAmounts): Resource[] {
   return Object.entries(units).flatMap(([name, [here, unit]]) => {
     const amount = amounts[here] ?? 0;
@@ -46,13 +51,13 @@ export function scalarsOf(amounts: ResourceAmounts): Resource[] {
   });
 }
 
-/** The amounts as above, and the ports if there are any. */
+/** Converts amounts and port ranges to Mesos resources. */
 export function resourcesOf(amounts: ResourceAmounts, ports: readonly Range[]): Resource[] {
   const ranges: Resource = { name: 'ports', type: 'RANGES', ranges: { range: [...ports] } };
   return [...scalarsOf(amounts), ...(ports.length > 0 ? [ranges] : [])];
 }
 
-/** Of `ports`, in order. */
+/** Returns the ranges of the `ports` resources, in ascending order. */
 export function portsOf(resources: readonly Resource[]): Range[] {
   return resources
     .filter(({ name }) => name === 'ports')

@@ -1,10 +1,10 @@
 /**
- * Mesos' v1 messages as they are numbered on the wire, in lines of their own notation (wire.ts reads it):
+ * The protobuf field numbers of the Mesos v1 messages, in a compact notation that wire.ts parses:
  *
- *   Message: number name type, …     without a type it is text; `!` must be there, `[]` is a list, `{}` a map by text
- *   Words = number Word, …           one of these
+ *   Message: number name type, …    the default type is string; `!` is required, `[]` repeated, `{}` a map with string keys
+ *   Enum = number VALUE, …          an enum and its values
  *
- * A line that begins with a space goes on with the one before. What is not listed is passed over when it comes.
+ * An indented line continues the previous line. Fields that are not listed are skipped when decoding.
  */
 export const definitions = `
 FrameworkID: 1 value!

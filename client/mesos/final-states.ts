@@ -1,7 +1,7 @@
-/** How tasks end. */
+/** The terminal states of Mesos tasks. */
 import type { TaskState } from './messages.ts';
 
-/** States that nobody comes back from, and TASK_LOST, after which another is launched. */
+/** The terminal states, plus TASK_LOST, after which frameworks launch a replacement. */
 const finalStates: ReadonlySet<TaskState> = new Set([
   'TASK_FINISHED',
   'TASK_FAILED',

@@ -1,12 +1,15 @@
-/** Mesos' JSON: what was sent as null was not said, and a record is one line of ASCII. */
+/**
+ * JSON encoding for the Mesos API. Null fields are treated as unset, and each record is one line of ASCII.
+ */
 
-/** Throws SyntaxError for what is no JSON. */
+/** Parses a Mesos JSON message, dropping null fields. Throws SyntaxError if the text is not valid JSON. */
 export function parseMesosJson(text: string): unknown {
   return JSON.parse(text, withoutNulls);
 }
 
 /**
- * Everything beyond ASCII is escaped: there are clients that count characters where the length of a record is in bytes.
+ * Encodes a message as JSON with all non-ASCII characters escaped, because some clients read a record's byte
+ * length as a character count.
  */
 export function mesosJson(message: unknown): Buffer {
   const text = JSON.stringify(message).replace(

@@ -1,7 +1,6 @@
 /**
- * What schedulers, executors and operators of Mesos say and hear (Mesos' v1 API), as its JSON has it: names with
- * underscores, words for enums, bytes in base64, whole numbers of nanoseconds. Only what is read or written here; a
- * message may carry more.
+ * The messages of the Mesos v1 scheduler, executor and operator APIs in their JSON form: snake_case names,
+ * enums as strings, bytes in base64, and integer nanoseconds. Only the fields that Gantry uses are declared.
  */
 
 export interface Value {
@@ -16,10 +15,10 @@ export interface FrameworkInfo {
   user: string;
   name: string;
   id?: Value;
-  /** Seconds. */
+  /** How long the master waits for a disconnected framework before removing it, in seconds. */
   failover_timeout?: number;
   checkpoint?: boolean;
-  /** Of schedulers without the capability MULTI_ROLE. */
+  /** The single role of a scheduler without the MULTI_ROLE capability. */
   role?: string;
   roles?: string[];
   hostname?: string;
@@ -35,7 +34,7 @@ export interface Range {
 }
 
 export interface Resource {
-  /** cpus, mem and disk (MiB), gpus, ports. */
+  /** The resource name: cpus, mem (MiB), disk (MiB), gpus or ports. */
   name: string;
   type: 'SCALAR' | 'RANGES' | 'SET';
   scalar?: { value: number };
@@ -97,7 +96,7 @@ export interface EnvironmentVariable {
 export interface Uri {
   value: string;
   executable?: boolean;
-  /** Unpacked unless false. */
+  /** Whether to extract a fetched archive. Defaults to true. */
   extract?: boolean;
   cache?: boolean;
   output_file?: string;
@@ -106,7 +105,7 @@ export interface Uri {
 export interface CommandInfo {
   uris?: Uri[];
   environment?: { variables?: EnvironmentVariable[] };
-  /** True when absent: `value` is for `sh -c`. */
+  /** Whether to run `value` with `sh -c`. Defaults to true. */
   shell?: boolean;
   value?: string;
   arguments?: string[];
@@ -153,10 +152,10 @@ export interface ContainerInfo {
   mesos?: { image?: Image };
   network_infos?: { name?: string; port_mappings?: PortMapping[] }[];
   linux_info?: {
-    /** Of the kernel, such as NET_ADMIN. */
+    /** The Linux capabilities to grant, such as NET_ADMIN. */
     effective_capabilities?: { capabilities?: string[] };
     bounding_capabilities?: { capabilities?: string[] };
-    /** The older word for those that are effective. */
+    /** The deprecated name of `effective_capabilities`. */
     capability_info?: { capabilities?: string[] };
   };
   tty_info?: Record<string, unknown>;
@@ -200,9 +199,9 @@ export interface TaskInfo {
   task_id: Value;
   agent_id: Value;
   resources?: Resource[];
-  /** Of cpus and mem, where it may use more than it is sure of. */
+  /** The limits for cpus and mem, which let the task burst above its guaranteed resources. */
   limits?: Record<string, { value: number | 'Infinity' }>;
-  /** Exactly one of `executor` and `command`, outside of groups. */
+  /** Except in a task group, exactly one of `executor` and `command` must be set. */
   executor?: ExecutorInfo;
   command?: CommandInfo;
   container?: ContainerInfo;
@@ -236,14 +235,14 @@ export interface TaskStatus {
   state: TaskState;
   message?: string;
   source?: 'SOURCE_MASTER' | 'SOURCE_AGENT' | 'SOURCE_EXECUTOR';
-  /** REASON_… */
+  /** A Mesos reason code, such as REASON_RECONCILIATION. */
   reason?: string;
   data?: string;
   agent_id?: Value;
   executor_id?: Value;
   /** Seconds since the epoch. */
   timestamp?: number;
-  /** 16 bytes. A scheduler acknowledges those that have one; until then they come again. */
+  /** The 16-byte ID of the update. If set, the update is resent until the scheduler acknowledges it. */
   uuid?: string;
   healthy?: boolean;
   check_status?: Record<string, unknown>;
@@ -257,7 +256,7 @@ export interface TaskStatus {
 }
 
 export interface Filters {
-  /** Default 5. */
+  /** How long the declined resources are not offered again, in seconds. Defaults to 5. */
   refuse_seconds?: number;
 }
 
@@ -283,7 +282,7 @@ export interface Operation {
   destroy?: { volumes?: Resource[] };
 }
 
-/** Of an operation on resources that has an id. Only one with a `uuid` is to be acknowledged. */
+/** The status of an offer operation that has an ID. It must be acknowledged only if `uuid` is set. */
 export interface OperationStatus {
   operation_id: Value;
   state: 'OPERATION_FINISHED' | 'OPERATION_FAILED' | 'OPERATION_ERROR' | 'OPERATION_UNKNOWN';
@@ -298,7 +297,7 @@ export interface TaskReference {
   agent_id?: Value;
 }
 
-/** From a scheduler. */
+/** A call from a scheduler to the master. */
 export interface SchedulerCall {
   framework_id?: Value;
   type?: string;
@@ -320,7 +319,7 @@ export interface SchedulerCall {
   update_framework?: { framework_info: FrameworkInfo; suppressed_roles?: string[] };
 }
 
-/** To a scheduler. */
+/** An event from the master to a scheduler. */
 export type SchedulerEvent =
   | {
       type: 'SUBSCRIBED';
@@ -346,7 +345,7 @@ export interface MasterInfo {
   address?: { hostname?: string; ip?: string; port: number };
 }
 
-/** From an executor. */
+/** A call from an executor to the agent. */
 export interface ExecutorCall {
   executor_id: Value;
   framework_id: Value;
@@ -356,7 +355,7 @@ export interface ExecutorCall {
   message?: { data: string };
 }
 
-/** To an executor. */
+/** An event from the agent to an executor. */
 export type ExecutorEvent =
   | {
       type: 'SUBSCRIBED';

@@ -1,4 +1,4 @@
-/** The messages of Mesos' API for operators as they are numbered on the wire, in the notation of definitions.ts. */
+/** The protobuf field numbers of the Mesos operator API messages, in the notation of definitions.ts. */
 export const operatorDefinitions = `
 Flag: 1 name!, 2 value
 Metric: 1 name!, 2 value double

@@ -1,6 +1,9 @@
-/** RecordIO, as Mesos streams events: the length of each record in decimal bytes, a line feed, the record. */
+/**
+ * RecordIO, the framing of Mesos event streams. Each record is preceded by its byte length in decimal and a
+ * line feed.
+ */
 
-/** Longer records are taken for garbage: no message comes near. */
+/** The maximum record size. Real messages are far smaller, so a larger length indicates a corrupt stream. */
 const maxRecordBytes = 64 * 1024 * 1024;
 const maxDigits = String(maxRecordBytes).length;
 const lineFeed = 0x0a;
@@ -9,11 +12,14 @@ export function encodeRecord(record: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${record.length}\n`), record]);
 }
 
-/** Takes bytes as they come, and gives the records that are whole. */
+/** An incremental RecordIO parser that buffers chunks and returns the complete records. */
 export class RecordReader {
   #rest: Buffer = Buffer.alloc(0);
 
-  /** Throws Error for what is no RecordIO; nothing can be read after that. */
+  /**
+   * Returns the records that `chunk` completes. Throws if the data is not valid RecordIO, after which the
+   * reader is unusable.
+   */
   read(chunk: Buffer): Buffer[] {
     const bytes = this.#rest.length > 0 ? Buffer.concat([this.#rest, chunk]) : chunk;
     const records: Buffer[] = [];
@@ -39,5 +45,5 @@ function lengthOf(digits: string): number {
 }
 
 function notRecordIo(): Error {
-  return new Error('this is no RecordIO: a record begins with its length and a line feed');
+  return new Error('invalid RecordIO: a record must begin with its length and a line feed');
 }

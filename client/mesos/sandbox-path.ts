@@ -1,5 +1,5 @@
 /**
- * Where a task of Mesos finds its sandbox. What is mounted there is one: its node puts files into it that say what the
- * container has written, and shows it to plain processes, for which nothing can be mounted.
+ * The path of the sandbox inside a Mesos task. The node agent treats a volume mounted here as a sandbox: it
+ * writes the container's output to files in it, and exposes it to plain processes, which cannot have mounts.
  */
 export const sandboxPath = '/mnt/mesos/sandbox';

@@ -101,10 +101,10 @@ it('a machine becomes a node, and a server with an authority of its own, without
   expect(new X509Certificate(serving.certPem).subjectAltName).toBe('DNS:n1, IP Address:127.0.0.1');
   const elsewhere = nodeCertificates('n1', '10.0.0.9').serving;
   await expect(requestCertificate(node, elsewhere, { timeoutMs: 500 })).rejects.toThrow(
-    /waits for approval: .*, as the signer cannot verify that 10\.0\.0\.9 belongs to node n1 \(verified hosts: n1, 127\.0\.0\.1\)$/,
+    /is waiting for approval \(the signer cannot verify that 10\.0\.0\.9 belongs to node n1 \(verified hosts: n1, 127\.0\.0\.1\)\); run /,
   );
   await expect(requestCertificate(machine, serverAuthority('s2'))).rejects.toThrow(
-    /^the certificate was refused by gantry.dev\/authority: only control plane servers may request an intermediate CA/,
+    /^signer gantry.dev\/authority rejected the certificate request: only control plane servers may request an intermediate CA/,
   );
   const server = connect({ ...config, token: `${serve.id}.${serve.secret}` });
   const own = await requestCertificate(server, serverAuthority('s2'));
@@ -128,7 +128,7 @@ it('the token of another cluster is refused before anything is shown to the serv
   await expect(firstContact(address, readJoinToken(joinTokenOf(token, other.certPem)))).rejects.toMatchObject(
     {
       reason: 'Forbidden',
-      message: expect.stringContaining('not of the cluster that the join token is for'),
+      message: expect.stringContaining('does not belong to the cluster that issued the join token'),
     },
   );
 });
@@ -136,7 +136,7 @@ it('the token of another cluster is refused before anything is shown to the serv
 it('says which request waits when nobody approves it', async () => {
   const wanted = { signer: 'example.com/mine', commonName: 'jane', usages: ['client auth'] };
   await expect(requestCertificate(cluster.client, wanted, { timeoutMs: 1 })).rejects.toThrow(
-    /^no certificate within 0.001 s: the request csr-\S+ waits for approval: "kubectl certificate approve csr-/,
+    /^no certificate was issued within 0.001 s: request csr-\S+ is waiting for approval; run "kubectl certificate approve csr-/,
   );
 });
 
@@ -148,5 +148,5 @@ it.each([
 ])('%s is the server at %s', (text, url) => expect(serverUrlOf(text)).toBe(url));
 
 it.each(['', 'http://10.0.0.10', 'a b'])('%j is no server', (text) =>
-  expect(() => serverUrlOf(text)).toThrow('no address of a server'),
+  expect(() => serverUrlOf(text)).toThrow('not a valid server address'),
 );

@@ -39,5 +39,5 @@ test('a token that is renewed in its file is taken up within a minute', async ()
   expect(await authorization()).toBe('Bearer second');
   await rm(join(directory, 'token'));
   await clock.advance(60_000);
-  await expect(authorization()).rejects.toThrow(/token cannot be read/);
+  await expect(authorization()).rejects.toThrow(/cannot read token file/);
 });

@@ -149,7 +149,7 @@ current-context: x
     [
       'groups of nobody',
       kubeconfigText({ users: [{ name: 'a', user: { token: 't', 'as-groups': ['g'] } }] }),
-      'as-groups and as-user-extra need a user',
+      'as-groups and as-user-extra require "as"',
     ],
     [
       'two ways to log in',
@@ -159,7 +159,7 @@ current-context: x
     [
       'a key that is missing',
       kubeconfigText({ users: [{ name: 'a', user: { 'client-certificate-data': 'eA==' } }] }),
-      'must come together',
+      'must be specified together',
     ],
     [
       'a file that is missing',
@@ -259,7 +259,7 @@ describe("a cluster in the user's kubeconfig", () => {
   test('is not written into a file that does not parse', async () => {
     for (const broken of ['clusters: [', 'just text', '- a']) {
       await writeFile(path, broken);
-      await expect(mergeContext(path, 'gantry-dev', ours)).rejects.toThrow('left as it is');
+      await expect(mergeContext(path, 'gantry-dev', ours)).rejects.toThrow('so it was not modified');
       expect(await readFile(path, 'utf8')).toBe(broken);
     }
     expect(await readdir(directory)).toEqual(['config']);

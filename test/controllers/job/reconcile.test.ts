@@ -263,12 +263,12 @@ test('a create that was held up makes no second copy of a task that may run at m
     call: ({ verb }, proceed) => {
       if (verb !== 'create' && verb !== 'transact') return proceed();
       arrive = proceed;
-      return Promise.reject(new ApiError('Timeout', 'no answer in time'));
+      return Promise.reject(new ApiError('Timeout', 'timed out waiting for a response'));
     },
   });
   const reconcile = async (client: Client): Promise<unknown> =>
     turn(await plane.client.get(Job, web), [], new TurnPacer(), client);
-  await expect(reconcile(slow)).rejects.toThrow('no answer in time');
+  await expect(reconcile(slow)).rejects.toThrow('timed out waiting for a response');
   await reconcile(plane.client);
   await arrive().catch(() => {});
   expect(await plane.tasks()).toHaveLength(1);
