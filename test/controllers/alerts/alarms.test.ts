@@ -1,4 +1,4 @@
-/** Who is told what of jobs and cron jobs, and how often. */
+/** Tests which notifications are sent for jobs and cron jobs, and how often. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => world.stop());
 
-test('a batch job that fails is told once, with the command to type next', async () => {
+test('a failed batch job sends one notification, with the command to run next', async () => {
   await world.createJob('report');
   await world.fail('report');
   await world.passes(3600);
@@ -34,7 +34,7 @@ test('a batch job that fails is told once, with the command to type next', async
   expect(JSON.stringify(notifications)).not.toContain('secret-part');
 });
 
-test('a storm makes one message, with names, and the next comes a minute later', async () => {
+test('a burst of failures sends one message that names the jobs, and the next message waits a minute', async () => {
   const names = Array.from({ length: 12 }, (_, at) => `job-${at}`);
   for (const name of names) await world.createJob(name);
   for (const name of names) await world.fail(name);
@@ -49,12 +49,12 @@ test('a storm makes one message, with names, and the next comes a minute later',
   expect(world.titles).toEqual(['12 jobs failed in default', 'job default/late-comer failed']);
 });
 
-test('a receiver that fails is tried again ever less often, and holds up no other', async () => {
+test('delivery to a failing receiver is retried with backoff and does not block other receivers', async () => {
   const other = { webhook: { url: 'https://other.example' } };
   world.receive = ({ webhook }) => {
     if (webhook?.url === toSlack.webhook.url && world.cluster.clock.monotonicMs() < startMs + 120_000)
       throw new Error('answered with 503');
-    // One that hangs.
+    // The request to the other receiver hangs forever.
     return webhook?.url === other.webhook.url ? new Promise(() => {}) : undefined;
   };
   const startMs = world.cluster.clock.monotonicMs();
@@ -71,7 +71,7 @@ test('a receiver that fails is tried again ever less often, and holds up no othe
   expect((await world.job('report')).status.notifications?.[0]?.attempts).toBe(5);
 });
 
-test('an object that names a receiver no more while it is being deleted holds up no other', async () => {
+test('a terminating object whose receiver was removed does not block other notifications', async () => {
   const { client } = world.cluster;
   const key = { namespace: 'default', name: 'a-job' };
   await world.createJob('a-job');
@@ -86,11 +86,11 @@ test('an object that names a receiver no more while it is being deleted holds up
   expect(world.titles).toEqual(['job default/report failed']);
 });
 
-test('a controller that dies once it has told somebody tells it again, with the same id', async () => {
+test('a controller that crashes after sending a message sends it again with the same ID', async () => {
   await world.createJob('report');
   await world.stopControllers();
   const faulty = new FaultyClient(world.controllersClient());
-  // The first write notices the failure, the second says that it was told.
+  // The first status write records the job's failure. The second marks the notification as sent.
   faulty.inject({ verb: 'updateStatus', kind: 'Job', nth: 2, fault: 'crashBefore' });
   await world.startControllers(faulty.client);
   await world.fail('report');
@@ -103,7 +103,7 @@ test('a controller that dies once it has told somebody tells it again, with the 
   expect(world.messages[0]).toEqual(world.messages[1]);
 });
 
-test('a service that crashes is told, and that it has been calm again, once each', async () => {
+test('a crash-looping service sends one failure notification and one recovery notification', async () => {
   await world.createJob('web', { type: 'Service' });
   await world.say('web', 'Available', 'True');
   const ended = (restartCount: number) => ({
@@ -139,7 +139,7 @@ test('a service that crashes is told, and that it has been calm again, once each
   expect(world.titles).toEqual(['job default/web failed', 'job default/web recovered']);
 });
 
-test('a task that is pending for too long is told; a job that is suspended then is not called well', async () => {
+test('a task that is pending too long raises an alert, and suspending the job does not count as recovery', async () => {
   await world.createJob('huge', { notify: [{ ...toSlack, on: ['Stuck', 'Recovered'] }] });
   await world.addTask('huge', {
     phase: 'Pending',
@@ -165,7 +165,7 @@ test('a task that is pending for too long is told; a job that is suspended then 
 });
 
 const jobsOf = async (): Promise<string[]> => {
-  // On a busy machine the server may itself wait for time to pass.
+  // On a busy machine the API server may be waiting on the virtual clock, so advance it during the request.
   const { clock, client } = world.cluster;
   const { items } = await onClock(clock, client.list(Job, { namespace: 'default' }));
   return items
@@ -173,7 +173,7 @@ const jobsOf = async (): Promise<string[]> => {
     .map(({ metadata }) => metadata.name);
 };
 
-test('each time that a cron job fails is told, also when no failed job is kept, and the first that does not', async () => {
+test('a cron job reports every failure, even if it retains no failed jobs, and then its first success', async () => {
   await world.createCronJob('nightly', { schedule: '0 */2 * * *', failedJobsHistoryLimit: 0 });
   for (const end of ['Failed', 'Failed', 'Complete', 'Complete']) {
     await world.cluster.until(async () => (await jobsOf()).length === 1, {
@@ -194,7 +194,7 @@ test('each time that a cron job fails is told, also when no failed job is kept, 
   );
 });
 
-test('one that fails every few minutes is told once an hour', async () => {
+test('a cron job that fails every few minutes sends one notification per hour', async () => {
   await world.createCronJob('often', { schedule: '*/5 * * * *' });
   for (let minute = 0; minute < 90; minute += 5) {
     await world.passes(300);
@@ -203,7 +203,7 @@ test('one that fails every few minutes is told once an hour', async () => {
   expect(world.titles).toEqual(['cron job default/often failed', 'cron job default/often failed']);
 }, 60_000);
 
-test('a cron job whose job has not ended in time is late, until one has', async () => {
+test('a cron job is reported as late until one of its jobs finishes on time', async () => {
   await world.createCronJob('report', { notify: [{ ...toSlack, lateAfterSeconds: 600 }] });
   await world.passes(3600 + 590);
   expect(world.titles).toEqual([]);
@@ -218,7 +218,7 @@ test('a cron job whose job has not ended in time is late, until one has', async 
   expect(world.titles).toEqual(['cron job default/report late', 'cron job default/report recovered']);
 });
 
-test('a cron job whose time has passed while nobody could start it says so', async () => {
+test('a cron job that missed its starting deadline while the controller was down is reported as late', async () => {
   await world.createCronJob('report', { startingDeadlineSeconds: 60 });
   await world.stopControllers();
   await world.passes(3600 + 300);

@@ -1,4 +1,4 @@
-/** What the status of an object says of its notifications, however long a receiver is away and whatever comes and goes. */
+/** Tests the notifications in an object's status during long receiver outages and flapping alerts. */
 import { expect, test } from 'vitest';
 import { alarmTypes } from '../../../api/kinds/alerts/alarm-types.ts';
 import type { Notification, NotifyRule } from '../../../api/kinds/alerts/notify.ts';
@@ -15,7 +15,9 @@ const rules = (count: number): NotifyRule[] =>
     webhook: { url: `https://chat.example/${at}` },
   }));
 
-/** A probe whose troubles change minute by minute; what is pending is sent, or is not. */
+/**
+ * Simulates a Probe whose alerts change every minute. Each step can mark the pending notifications as sent.
+ */
 class Story {
   minute = 0;
   notify = rules(1);
@@ -50,7 +52,7 @@ const down = { on: 'Failed', reason: 'Down', message: 'answered with 500' } as c
 const certificate = { on: 'AtRisk', reason: 'CertificateEnds', message: 'its certificate ends' } as const;
 const budget = { on: 'AtRisk', reason: 'BudgetBurns', message: 'fails too often' } as const;
 
-test('what comes and goes for a day while a receiver is away does not fill the status', () => {
+test('an alert that flaps for a day while the receiver is down does not fill the status', () => {
   const story = new Story();
   for (let times = 0; times < 700; times++) {
     story.pass([down]);
@@ -62,7 +64,7 @@ test('what comes and goes for a day while a receiver is away does not fill the s
   expect(notifications[0]).toMatchObject({ state: 'GivenUp', error: expect.stringContaining('too many') });
 });
 
-test('receivers that nobody names any more are forgotten', () => {
+test('notifications for receivers that were removed from the spec are pruned', () => {
   const story = new Story();
   for (const rule of rules(100)) {
     story.notify = [rule];
@@ -71,7 +73,7 @@ test('receivers that nobody names any more are forgotten', () => {
   expect(story.notifications.length).toBeLessThanOrEqual(11);
 });
 
-test('two risks at once are told once to each of many receivers', () => {
+test('each of many receivers is notified once of two simultaneous risks', () => {
   const story = new Story();
   story.notify = rules(10).flatMap((rule, at) => [
     rule,
@@ -85,7 +87,7 @@ test('two risks at once are told once to each of many receivers', () => {
   expect(before).toHaveLength(40);
 });
 
-test('that something is well again says after what, however much was told since, and what is not', () => {
+test('a recovery message lists the resolved and the active alerts, even after many other notifications', () => {
   const story = new Story();
   story.pass([certificate, budget], 'Sent');
   for (let times = 0; times < 10; times++) {
@@ -96,7 +98,7 @@ test('that something is well again says after what, however much was told since,
     const notification = object.status.notifications!.find(({ state }) => state === 'Pending')!;
     return messageOf([{ object, notification }]).alarms[0];
   };
-  // Alertmanager knows one alert for both.
+  // Alertmanager has a single alert for both risks, so it is resolved only when both have cleared.
   expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({
     after: [],
     message: 'recovered from: AtRisk; still active: its certificate ends',
@@ -107,7 +109,7 @@ test('that something is well again says after what, however much was told since,
   });
 });
 
-test('a clock that was ahead for a moment silences nobody, and has nobody called for ever', () => {
+test('a brief forward clock jump neither suppresses notifications nor causes endless retries', () => {
   const story = new Story();
   story.minute = 60 * 24 * 365;
   story.pass([{ ...down, job: 'a' }]);

@@ -1,4 +1,4 @@
-/** Messages as receivers get them, over real connections to servers of the test's own. */
+/** Tests the messages that receivers get, over real connections to servers that the test starts. */
 import { once } from 'node:events';
 import { type AddressInfo, BlockList, createServer } from 'node:net';
 import { promisify } from 'node:util';
@@ -53,7 +53,7 @@ async function server(answer = 200, headers: Record<string, string> = {}) {
   return { address, received };
 }
 
-/** Whatever the name, only servers of the test are ever called. */
+/** Resolves every name to loopback, so that only the test's own servers are called. */
 const lookup = async () => [{ address: '127.0.0.1', family: 4 }];
 const loopback = addressRanges('127.0.0.1');
 const nothing = new BlockList();
@@ -83,7 +83,7 @@ async function tell(
   });
 }
 
-test('a webhook gets text that Slack shows as it is, the alarms one by one, and the headers of its secret', async () => {
+test('a webhook receives text escaped for Slack, the list of alerts, and the headers from its Secret', async () => {
   const { address, received } = await server();
   const secrets = { 'default/hook': { url: `http://${address}/in?x=1`, Authorization: 'Bearer abc\n' } };
   await tell({ webhook: { secret: 'hook' } }, { secrets });
@@ -100,7 +100,7 @@ test('a webhook gets text that Slack shows as it is, the alarms one by one, and 
   ]);
 });
 
-test('a secret cannot make a second message out of one', async () => {
+test('headers from a Secret cannot inject a second HTTP request', async () => {
   const { address, received } = await server();
   const webhook = { url: `http://${address}`, secret: 'hook' };
   for (const headers of [{ 'X-A': 'b\r\nX-C: d' }, { Host: 'other' }, { 'Content-Length': '3' }])
@@ -111,7 +111,7 @@ test('a secret cannot make a second message out of one', async () => {
   expect(received).toEqual([]);
 });
 
-test('redirects are not followed, and answers are not told', async () => {
+test('redirects are not followed, and errors omit the response body', async () => {
   const other = await server();
   const { address } = await server(302, { location: `http://${other.address}/` });
   await expect(tell({ webhook: { url: `http://${address}` } })).rejects.toThrow(
@@ -124,7 +124,7 @@ test('redirects are not followed, and answers are not told', async () => {
   );
 });
 
-test('this machine is not called unless an administrator allows it, by address or by name', async () => {
+test('requests to loopback, by address or by name, are blocked unless an administrator allows them', async () => {
   const { address, received } = await server();
   for (const host of [address, address.replace('127.0.0.1', 'hook.example')])
     await expect(tell({ webhook: { url: `http://${host}` } }, { allowed: nothing })).rejects.toThrow(
@@ -133,7 +133,7 @@ test('this machine is not called unless an administrator allows it, by address o
   expect(received).toEqual([]);
 });
 
-test('a service of the cluster is found by the names that its tasks use', async () => {
+test('a Service can be addressed by the same DNS names that tasks use', async () => {
   const { address, received } = await server();
   const [host = '', port] = address.split(':');
   const labels = { app: 'inbox' };
@@ -167,7 +167,7 @@ test('a service of the cluster is found by the names that its tasks use', async 
   await refused('http://inbox', { allowed: nothing }).toThrow('may not be called');
 });
 
-test('a node is called where a task on its network says that it listens, and nowhere else', async () => {
+test('requests to a node are allowed only on ports that a host-network task declares', async () => {
   const spec = {
     selector: { app: 'inbox' },
     ports: [
@@ -205,7 +205,7 @@ test('a node is called where a task on its network says that it listens, and now
   await expect(addressFor(8081)).rejects.toThrow('10.0.0.7 is a machine of the cluster');
 });
 
-test('nobody gets around a network policy of another namespace', () => {
+test('a receiver cannot bypass the NetworkPolicy of another namespace', () => {
   const metadata = { namespace: 'vault', name: 'safe', labels: { app: 'safe' } };
   const spec = {
     hostNetwork: false,
@@ -231,7 +231,7 @@ test('nobody gets around a network policy of another namespace', () => {
   expect(from('vault').targetOf('safe', 80)).toMatchObject({ address: '10.64.0.9' });
 });
 
-test('Alertmanager gets an alert that ends by itself', async () => {
+test('Alertmanager receives an alert with an expiry time', async () => {
   const { address, received } = await server();
   await tell({ alertmanager: { url: `http://${address}/am/` } });
   expect(received).toMatchObject([
@@ -249,7 +249,7 @@ test('Alertmanager gets an alert that ends by itself', async () => {
   ]);
 });
 
-/** Takes one mail, and gives the lines that were said to it. */
+/** Starts a minimal SMTP server. Returns its port and the lines that it receives. */
 async function mailServer(): Promise<{ port: number; lines: string[] }> {
   const lines: string[] = [];
   const server = createServer((socket) => {
@@ -281,7 +281,7 @@ async function mailServer(): Promise<{ port: number; lines: string[] }> {
   return { port: (server.address() as AddressInfo).port, lines };
 }
 
-test('mail has one subject, and nobody gets it whom only its text names', async () => {
+test('the message text cannot inject email headers or recipients', async () => {
   const { port, lines } = await mailServer();
   const from = 'Gantry <gantry@example.com>';
   const secrets = { 'kube-system/gantry-mail': { url: `smtp://127.0.0.1:${port}`, from } };
@@ -298,7 +298,7 @@ test('mail has one subject, and nobody gets it whom only its text names', async 
   );
 });
 
-test('the password for the mail server is not said to one that has no TLS', async () => {
+test('the SMTP password is not sent to a server without TLS', async () => {
   const { port, lines } = await mailServer();
   const url = `smtp://gantry:secret@127.0.0.1:${port}`;
   const secrets = { 'kube-system/gantry-mail': { url, from: 'gantry@example.com' } };
@@ -306,7 +306,7 @@ test('the password for the mail server is not said to one that has no TLS', asyn
   expect(lines.filter((line) => /^(AUTH|MAIL)/.test(line))).toEqual([]);
 });
 
-test('whom the mail server refuses is told, when others got it', async () => {
+test('rejected recipients are reported when the email reaches the other recipients', async () => {
   const { port } = await mailServer();
   const secrets = {
     'kube-system/gantry-mail': { url: `smtp://127.0.0.1:${port}`, from: 'gantry@example.com' },

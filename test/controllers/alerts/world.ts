@@ -1,4 +1,7 @@
-/** The alarm controllers beside those that make jobs, on the real API server and a virtual clock; receivers are kept in a list. */
+/**
+ * Runs the alert and cron job controllers against the real API server with a virtual clock. Messages are
+ * collected in a list instead of being sent.
+ */
 
 import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Task } from '../../../api/kinds/resources.ts';
@@ -18,9 +21,9 @@ const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } }
 export const toSlack = { webhook: { url: 'https://chat.example/hooks/secret-part' } };
 
 export class AlarmWorld {
-  /** What has arrived. */
+  /** The messages that were delivered. */
   readonly messages: Message[] = [];
-  /** What a receiver does with it; throws when it does not take it. */
+  /** Simulates the receiver. Throw from this function to make a delivery fail. */
   receive: (receiver: Receiver, message: Message) => Promise<void> | void = () => {};
   #runtime: ControllerRuntime | undefined;
   readonly cluster: TestCluster;
@@ -92,7 +95,7 @@ export class AlarmWorld {
     return this.cluster.client.get(CronJob, { namespace: 'default', name });
   }
 
-  /** As the job controller says it. */
+  /** Sets a condition on the job, as the job controller would. */
   async say(name: string, type: string, status: 'True' | 'False', words: object = {}): Promise<void> {
     const now = timestamp(this.cluster.clock.now());
     const conditions = [{ type, status, lastTransitionTime: now, ...words }];
@@ -110,7 +113,7 @@ export class AlarmWorld {
     return this.say(name, 'Failed', 'True', { reason: 'BackoffLimitExceeded', message: 'too many failures' });
   }
 
-  /** Made by hand in place of the job controller; gives its name. */
+  /** Creates the job's first task with the given status, as the job controller would. */
   async addTask(job: string, status: object): Promise<void> {
     const { uid = '' } = (await this.job(job)).metadata;
     const owner = { apiVersion: 'gantry.dev/v1', kind: 'Job', name: job, uid, controller: true };

@@ -1,4 +1,7 @@
-/** Jobs of batch/v1 on the real API server, with their controller and the job controller, and agents that do as they are told. */
+/**
+ * Tests batch/v1 Jobs against the real API server, with their controller, Gantry's job controller and
+ * simulated node agents.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BatchJob, Event, Job, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -31,10 +34,13 @@ const patch = (spec: object): Promise<BatchJob> =>
   cluster.client.patch(BatchJob, key, { type: 'merge', body: { spec } });
 const pods = async (): Promise<Task[]> => (await cluster.client.list(Task, { namespace })).items;
 
-/** Exit codes by index; undefined: it goes on. */
+/** Returns the exit code for a task, or undefined if the task keeps running. */
 type Ends = (task: Task) => number | undefined;
 
-/** One turn of the agents: what was told to end is gone, all others run, and end as `ends` says. */
+/**
+ * Simulates one step of the node agents: removes terminating tasks, starts pending tasks, and finishes
+ * running tasks with the exit code from `ends`.
+ */
 async function runPods(ends: Ends): Promise<void> {
   for (const task of await pods()) {
     const { metadata, status } = task;
@@ -60,7 +66,7 @@ async function report(name: string, status: object): Promise<void> {
   await cluster.client.patch(Task, { namespace, name }, patched, { subresource: 'status' });
 }
 
-/** Until it has the condition, as `kubectl wait` asks for it. */
+/** Runs the pods until the Job has the given condition, like `kubectl wait`. */
 const reached = (type: string, ends: Ends = () => 0): Promise<BatchJob> =>
   cluster.until(
     async (): Promise<BatchJob | undefined> => {
@@ -73,7 +79,7 @@ const reached = (type: string, ends: Ends = () => 0): Promise<BatchJob> =>
 
 const indexOf = ({ spec }: Task): number => spec.index ?? -1;
 
-test('a job runs its pods to success, and says so in Kubernetes’ words', async () => {
+test('a Job runs its pods to completion and reports the same status as Kubernetes', async () => {
   await create({ completions: 3, parallelism: 2 });
   await cluster.until(async () => (await read()).status.active === 2);
   const { status, metadata, spec } = await reached('Complete');
@@ -93,11 +99,11 @@ test('a job runs its pods to success, and says so in Kubernetes’ words', async
   expect(controllerOf(await cluster.client.get(Job, key))).toMatchObject({ apiVersion: 'batch/v1', uid });
 });
 
-test('an idle job costs no writes, and goes when its time is over', async () => {
+test('a finished Job causes no writes and is deleted when its TTL expires', async () => {
   await create({ ttlSecondsAfterFinished: 3600 });
   await reached('Complete');
   await cluster.settle([runtime]);
-  // What has happened until now is written down.
+  // Let pending writes finish before taking the baseline.
   await cluster.clock.advance(10_000);
   const before = await lastWrite(cluster.store);
   await cluster.clock.advance(3_000_000);
@@ -107,7 +113,7 @@ test('an idle job costs no writes, and goes when its time is over', async () => 
   await cluster.until(async () => (await cluster.client.list(BatchJob, { namespace })).items.length === 0);
 });
 
-test('pods of an indexed job know their index', async () => {
+test('pods of an indexed Job receive their index', async () => {
   await create({ completionMode: 'Indexed', completions: 2, parallelism: 2 });
   await cluster.until(async () => (await pods()).length === 2);
   const [, second] = (await pods()).sort((left, right) => indexOf(left) - indexOf(right));
@@ -121,7 +127,7 @@ test('pods of an indexed job know their index', async () => {
   expect((await reached('Complete')).status.completedIndexes).toBe('0,1');
 });
 
-test('more failures than backoffLimit end it', async () => {
+test('a Job fails when its failures exceed backoffLimit', async () => {
   await create({ backoffLimit: 1 });
   const { status } = await reached('Failed', () => 1);
   expect(status.failed).toBe(2);
@@ -132,14 +138,14 @@ test('more failures than backoffLimit end it', async () => {
   });
 });
 
-test('an index that is given up does not hold up the others', async () => {
+test('a failed index does not block the other indexes', async () => {
   await create({ completionMode: 'Indexed', completions: 3, parallelism: 3, backoffLimitPerIndex: 1 });
   const { status } = await reached('Failed', (task) => (indexOf(task) === 1 ? 1 : 0));
   expect(status).toMatchObject({ completedIndexes: '0,2', failedIndexes: '1', succeeded: 2, failed: 2 });
   expect(conditionOf(status.conditions, 'Failed')?.reason).toBe('FailedIndexes');
 });
 
-test('it ends when more indexes fail than may', async () => {
+test('a Job fails when its failed indexes exceed maxFailedIndexes', async () => {
   const limits = { backoffLimitPerIndex: 0, maxFailedIndexes: 0 };
   await create({ completionMode: 'Indexed', completions: 3, parallelism: 3, ...limits });
   const { status } = await reached('Failed', (task) => (indexOf(task) === 1 ? 1 : undefined));
@@ -147,7 +153,7 @@ test('it ends when more indexes fail than may', async () => {
   expect(status.active).toBeUndefined();
 });
 
-test('the first rule that fits a failure says what it means', async () => {
+test('the first matching podFailurePolicy rule applies', async () => {
   const rules = [
     { action: 'Ignore', onExitCodes: { operator: 'In', values: [3] } },
     { action: 'FailJob', onExitCodes: { containerName: 'main', operator: 'NotIn', values: [1, 2] } },
@@ -165,7 +171,7 @@ test('the first rule that fits a failure says what it means', async () => {
   });
 });
 
-test('a success policy ends it early, and what still runs', async () => {
+test('a success policy completes the Job while other pods are still running', async () => {
   const successPolicy = { rules: [{ succeededIndexes: '0,2', succeededCount: 1 }] };
   await create({ completionMode: 'Indexed', completions: 3, parallelism: 3, successPolicy });
   const { status } = await reached('Complete', (task) => (indexOf(task) === 2 ? 0 : undefined));
@@ -176,7 +182,7 @@ test('a success policy ends it early, and what still runs', async () => {
   });
 });
 
-test('a work queue starts none after the first success, and waits for the others', async () => {
+test('a work queue Job starts no pods after the first success and waits for the running ones', async () => {
   await create({ parallelism: 3 });
   await cluster.until(async () => (await read()).status.active === 3);
   const byIndex = new Map([
@@ -189,10 +195,10 @@ test('a work queue starts none after the first success, and waits for the others
 });
 
 let turns = 0;
-/** Goes on for some time after the others. */
+/** Keeps the last pod running for 60 more steps, then lets it succeed. */
 const lastOne = (): number | undefined => (++turns > 60 ? 0 : undefined);
 
-test('a suspended job has no pods until it goes on, and may be sent elsewhere before it begins', async () => {
+test('a suspended Job has no pods, and its nodeSelector can change only before it first starts', async () => {
   await create({ suspend: true });
   expect((await reached('Suspended')).status.startTime).toBeUndefined();
   expect(await pods()).toEqual([]);
@@ -213,7 +219,7 @@ test('a suspended job has no pods until it goes on, and may be sent elsewhere be
   });
 });
 
-test('its end is said once', async () => {
+test('a Job records its Completed event once', async () => {
   await create();
   await reached('Complete');
   await cluster.settle([runtime]);
@@ -224,34 +230,34 @@ test('its end is said once', async () => {
   expect(reasons.filter((reason) => reason !== 'SuccessfulCreate')).toEqual(['Completed']);
 });
 
-test('one that takes too long fails, and is over when its pods have ended', async () => {
+test('a Job fails when it exceeds activeDeadlineSeconds', async () => {
   await create({ activeDeadlineSeconds: 60 });
   const { status } = await reached('Failed', () => undefined);
   expect(conditionOf(status.conditions, 'Failed')?.reason).toBe('DeadlineExceeded');
   expect(conditionOf(status.conditions, 'FailureTarget')?.status).toBe('True');
 });
 
-test('somebody else’s job is left alone', async () => {
+test('the controller ignores a Job whose managedBy names another controller', async () => {
   await create({ managedBy: 'example.com/queue' });
   await cluster.settle([runtime]);
   expect((await read()).status).toEqual({});
 });
 
-test('a job that comes after one of its name has the same name for its pods', async () => {
+test('a Job that is recreated with the same name runs under a new Gantry job of that name', async () => {
   await create();
   await reached('Complete');
   const before = await cluster.client.get(Job, key);
   await cluster.client.delete(BatchJob, key);
   await create();
   await cluster.settle([runtime]);
-  // The garbage collector's part.
+  // Delete the old Gantry job, as the garbage collector would.
   await cluster.client.delete(Job, before.metadata);
   await cluster.endTasks();
   await reached('Complete');
   expect((await cluster.client.get(Job, key)).metadata.uid).not.toBe(before.metadata.uid);
 });
 
-test('a pod that lost its Job is taken back, and one without its labels is let go and replaced', async () => {
+test('an orphaned pod is adopted, and a pod that loses its labels is released and replaced', async () => {
   await create({ parallelism: 2, completions: 4 });
   await cluster.until(async () => {
     await runPods(() => undefined);

@@ -1,4 +1,7 @@
-/** Certificates for clients and nodes, as kube-controller-manager signs them: keys and requests are OpenSSL's. */
+/**
+ * Tests that client and node certificates are signed as kube-controller-manager signs them. OpenSSL generates
+ * the keys and requests.
+ */
 import { X509Certificate } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -89,9 +92,9 @@ async function approve({ metadata }: SigningRequest): Promise<SigningRequest> {
 const certificateIn = ({ status }: SigningRequest): X509Certificate =>
   new X509Certificate(Buffer.from(status.certificate ?? '', 'base64'));
 
-describe("Kubernetes' signers", () => {
+describe('the built-in Kubernetes signers', () => {
   it.each(['rsa:2048', 'ec'])(
-    'sign for a user with a key of %s what was asked, when it is approved',
+    'issue the requested client certificate for a key of type %s after approval',
     async (key) => {
       const asked = await ask(
         '/O=devs/CN=jane',
@@ -114,15 +117,18 @@ describe("Kubernetes' signers", () => {
     [client, '/CN=jane', ['client auth'], '', 'sslclient'],
     [client, '/CN=jane', [...forClients, 'key encipherment'], '', 'sslclient'],
     [nodeServer, '/O=system:nodes/CN=system:node:n1', forServers, 'DNS:n1', 'sslserver'],
-  ])('sign by %s what OpenSSL lets in: %s, %j %s', async (signerName, subject, usages, names, purpose) => {
-    const { status } = await approve(await ask(subject, { signerName, usages }, names));
-    const file = join(directory, `issued-${count}`);
-    await writeFile(file, Buffer.from(status.certificate ?? '', 'base64'));
-    const authorityFile = join(directory, 'ca.crt');
-    await execa('openssl', ['verify', '-purpose', purpose, '-CAfile', authorityFile, file]);
-  });
+  ])(
+    'issue certificates through %s that OpenSSL accepts: %s, %j %s',
+    async (signerName, subject, usages, names, purpose) => {
+      const { status } = await approve(await ask(subject, { signerName, usages }, names));
+      const file = join(directory, `issued-${count}`);
+      await writeFile(file, Buffer.from(status.certificate ?? '', 'base64'));
+      const authorityFile = join(directory, 'ca.crt');
+      await execa('openssl', ['verify', '-purpose', purpose, '-CAfile', authorityFile, file]);
+    },
+  );
 
-  it('sign for a node as a server, with its names and addresses', async () => {
+  it('issue a node serving certificate with the requested names and addresses', async () => {
     const spec = { signerName: nodeServer, usages: forServers };
     const asked = await ask('/O=system:nodes/CN=system:node:n1', spec, 'DNS:n1,IP:10.0.0.7');
     expect(certificateIn(await approve(asked)).subjectAltName).toBe('DNS:n1, IP Address:10.0.0.7');
@@ -160,7 +166,7 @@ describe("Kubernetes' signers", () => {
       'DNS:n1',
       'usages did not match [digital signature key encipherment server auth]',
     ],
-  ])('%s refuses %s for %j %s: %s', async (signerName, subject, usages, names, message) => {
+  ])('%s rejects %s for %j %s: %s', async (signerName, subject, usages, names, message) => {
     const { status } = await approve(await ask(subject, { signerName, usages }, names));
     expect(status.certificate).toBeUndefined();
     expect(status.conditions).toContainEqual(
@@ -168,7 +174,7 @@ describe("Kubernetes' signers", () => {
     );
   });
 
-  it.each(['system:masters', 'system:gantry'])('make nobody a member of %s', async (group) => {
+  it.each(['system:masters', 'system:gantry'])('reject a request for membership of %s', async (group) => {
     const asking = ask(`/O=${group}/CN=eve`, { signerName: client, usages: forClients });
     await expect(asking).rejects.toMatchObject({
       reason: 'Forbidden',
@@ -177,7 +183,7 @@ describe("Kubernetes' signers", () => {
   });
 });
 
-describe('a request', () => {
+describe('a CertificateSigningRequest', () => {
   const hourMs = 3_600_000;
   const requestOf = (status: SigningRequest['status']): SigningRequest => ({
     apiVersion: 'certificates.k8s.io/v1',
@@ -188,7 +194,7 @@ describe('a request', () => {
   });
   const approved = { type: 'Approved', status: 'True' as const, lastUpdateTime: '1970-01-01T02:00:00Z' };
 
-  it('is kept for a day without an answer, for an hour with one, and never longer than its certificate', () => {
+  it("is retained for a day while pending, for an hour once issued or denied, and never beyond its certificate's expiry", () => {
     expect(endOfRequestMs(requestOf({}))).toBe(24 * hourMs);
     expect(endOfRequestMs(requestOf({ conditions: [approved] }))).toBe(24 * hourMs);
     const issued = requestOf({ conditions: [approved], certificate: 'MA==' });
@@ -197,7 +203,7 @@ describe('a request', () => {
     expect(endOfRequestMs(requestOf({ conditions: [{ ...approved, type: 'Denied' }] }))).toBe(3 * hourMs);
   });
 
-  it('gets a certificate for as long as it asks, within bounds', () => {
+  it('gets a certificate of the requested duration, up to the maximum', () => {
     const spec = { request: '', signerName: client };
     expect(secondsOf(spec, 86_400)).toBe(86_400);
     expect(secondsOf({ ...spec, expirationSeconds: 3600 }, 86_400)).toBe(3600);

@@ -1,4 +1,7 @@
-/** Authorities under the cluster's: what they sign is taken by whoever knows the root alone. */
+/**
+ * Tests intermediate CAs: a client that trusts only the cluster's root CA accepts the certificates that they
+ * issue.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +31,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** An authority of that name, as the signer gives it to a server. */
+/** Issues an intermediate CA with the given name, as the signer does for a control plane server. */
 async function authorityUnder({ certPem, keyPem }: KeyPair, name: string): Promise<KeyPair> {
   const files = { certificate: path(`${name}-by.crt`), key: path(`${name}-by.key`), mostSeconds: 60 };
   await Promise.all([writeFile(files.certificate, certPem), writeFile(files.key, keyPem)]);
@@ -40,7 +43,7 @@ async function authorityUnder({ certPem, keyPem }: KeyPair, name: string): Promi
   return { certPem: await issue(request, files, wish), keyPem: await readFile(path(name), 'utf8') };
 }
 
-it('kubectl, Node and OpenSSL take certificates of the third authority in a row, for servers and clients', async () => {
+it('kubectl, Node and OpenSSL accept server and client certificates from a chain of three CAs', async () => {
   const second = await authorityUnder(root, 'second');
   const third = await authorityUnder(second, 'third');
   const organizations = ['system:masters'];

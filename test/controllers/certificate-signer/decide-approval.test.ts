@@ -1,4 +1,4 @@
-/** Which requests for certificates are approved by themselves. */
+/** Tests which CertificateSigningRequests are approved automatically. */
 import { expect, it } from 'vitest';
 import type { AskedCertificate } from '../../../api/kinds/certificates/signers.ts';
 import { decideApproval } from '../../../controllers/certificate-signer/decide-approval.ts';
@@ -19,7 +19,7 @@ const machine = {
 const server = { ...machine, groups: [...machine.groups, 'system:bootstrappers:servers'] };
 const n1 = { username: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] };
 const jane = { username: 'jane', groups: ['system:authenticated'] };
-/** Has the name of a node, and is none. */
+/** A user that has a node's username but is not in the system:nodes group. */
 const impostor = { ...n1, groups: ['system:authenticated'] };
 
 function decide(
@@ -52,29 +52,41 @@ interface Case {
 
 it.each([
   ['a machine with a token becomes a node', nodeClient, machine, { node: 'n1' }, 'Approved'],
-  ['also in place of one that is lost', nodeClient, machine, { node: 'n1', living: 'n2' }, 'Approved'],
-  ['not in place of one that lives', nodeClient, machine, { node: 'n1', living: 'n1' }, 'Denied'],
+  ['a machine may replace a lost node', nodeClient, machine, { node: 'n1', living: 'n2' }, 'Approved'],
+  ['a machine may not replace a live node', nodeClient, machine, { node: 'n1', living: 'n1' }, 'Denied'],
   [
-    'nor somebody else than a node',
+    'a machine may not request another group',
     nodeClient,
     machine,
     { node: 'n1', organizations: ['system:masters'] },
     'Denied',
   ],
   ['a node renews its own', nodeClient, n1, { node: 'n1', living: 'n1' }, 'Approved'],
-  ['not those of others', nodeClient, n1, { node: 'n2' }, 'Denied'],
-  ['people ask people', nodeClient, jane, { node: 'n1' }, undefined],
-  ['a name makes no node', nodeClient, impostor, { node: 'n1' }, undefined],
+  ['a node may not renew for another node', nodeClient, n1, { node: 'n2' }, 'Denied'],
+  ['a request from a user needs manual approval', nodeClient, jane, { node: 'n1' }, undefined],
+  ['a node username without the group is not approved', nodeClient, impostor, { node: 'n1' }, undefined],
   ['a node serves as itself', nodeServer, n1, { node: 'n1', hosts: ['n1', '10.0.0.1'] }, 'Approved'],
-  ['at other addresses if people say so', nodeServer, n1, { node: 'n1', hosts: ['10.0.0.9'] }, 'Undecided'],
-  ['also where nothing is known', nodeServer, n1, { node: 'n1', hosts: ['n1'], vouched: '' }, 'Undecided'],
-  ['not as another', nodeServer, n1, { node: 'n2', hosts: ['n1'] }, 'Denied'],
-  ['not without any host', nodeServer, n1, { node: 'n1' }, 'Denied'],
-  ['a token serves nothing', nodeServer, machine, { node: 'n1', hosts: ['n1'] }, undefined],
-  ['a server signs by itself', authority, server, { node: 'n1' }, 'Approved'],
-  ['a node does not', authority, n1, { node: 'n1' }, 'Denied'],
-  ['nor a machine that is to be one', authority, machine, { node: 'n1' }, 'Denied'],
-  ['signers of others are their business', 'example.com/web', server, { node: 'n1' }, undefined],
+  ['other addresses need manual approval', nodeServer, n1, { node: 'n1', hosts: ['10.0.0.9'] }, 'Undecided'],
+  [
+    'unverified hosts need manual approval',
+    nodeServer,
+    n1,
+    { node: 'n1', hosts: ['n1'], vouched: '' },
+    'Undecided',
+  ],
+  ['a node may not serve as another node', nodeServer, n1, { node: 'n2', hosts: ['n1'] }, 'Denied'],
+  ['a serving certificate needs a host', nodeServer, n1, { node: 'n1' }, 'Denied'],
+  [
+    'a bootstrap token gets no serving certificate',
+    nodeServer,
+    machine,
+    { node: 'n1', hosts: ['n1'] },
+    undefined,
+  ],
+  ['a server gets an intermediate CA', authority, server, { node: 'n1' }, 'Approved'],
+  ['a node gets no intermediate CA', authority, n1, { node: 'n1' }, 'Denied'],
+  ['a joining node gets no intermediate CA', authority, machine, { node: 'n1' }, 'Denied'],
+  ['third-party signers are ignored', 'example.com/web', server, { node: 'n1' }, undefined],
 ])('%s', (_fact, signer, who, what, verdict) => {
   expect(decide(signer, who, what)?.type).toBe(verdict);
 });

@@ -1,4 +1,4 @@
-/** Certificates by a real ACME authority (Pebble), through a real HAProxy, from the real API server. */
+/** Tests certificate issuance with a real ACME server (Pebble), a real HAProxy and the real API server. */
 
 import { X509Certificate } from 'node:crypto';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { reportProxy, startWayIn } from './way-in.ts';
 const namespace = 'default';
 const customerKey = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W';
 
-describe('an ACME authority', needs(program('pebble')), () => {
+describe('an ACME server', needs(program('pebble')), () => {
   let plane: ControlPlane;
   let wayIn: Awaited<ReturnType<typeof startWayIn>>;
   let authority: AcmeServer;
@@ -27,7 +27,7 @@ describe('an ACME authority', needs(program('pebble')), () => {
     plane = await ControlPlane.start();
     wayIn = await startWayIn(plane);
     const httpPort = wayIn.proxy.ports.http;
-    // Every fourth nonce is refused, as authorities forget them.
+    // Pebble rejects 25% of nonces, because real ACME servers also expire them.
     const environment = { PEBBLE_WFE_NONCEREJECT: '25' };
     authority = await AcmeServer.start({ httpPort, customers: { shop: customerKey }, environment });
     const data = { directory: authority.directory, email: 'ops@shop.example', 'agree-to-terms': 'true' };
@@ -75,7 +75,7 @@ exec curl -fsS --noproxy '*' -d "$body" ${authority.dnsUrl}/$path
       socket.on('error', reject);
     });
 
-  it('signs for hosts that the proxies answer for, and what it signed is served and told of', async () => {
+  it('issues a certificate through HTTP-01, which the proxy serves and the Ingress reports', async () => {
     const expected = 'DNS:shop.example, DNS:www.shop.example';
     const secret = await eventually('the Secret', () =>
       plane.client.get(Secret, { namespace, name: 'shop-cert' }),
@@ -100,7 +100,7 @@ exec curl -fsS --noproxy '*' -d "$body" ${authority.dnsUrl}/$path
     expect(items.map((each) => each.metadata.name)).toEqual(['shop-cert']);
   }, 100_000);
 
-  it('signs for a wildcard by a record that a program of the operator sets', async () => {
+  it("issues a wildcard certificate through a DNS record that the operator's program sets", async () => {
     await createIngress('any', ['*.any.example']);
     const secret = await eventually('the Secret', () =>
       plane.client.get(Secret, { namespace, name: 'any-cert' }),

@@ -32,7 +32,7 @@ describe('a certificate', () => {
   const decide = (more: object, nowMs = madeMs + dayMs) =>
     decideCertificate({ hosts, issuer, secret, attempt: undefined, nowMs, ...more });
 
-  it('is renewed a third of its life before the end, or a little earlier', () => {
+  it('is renewed when a third of its lifetime remains, or slightly earlier', () => {
     const renewMs = renewalOf(certificate);
     expect(renewMs).toBeGreaterThan(madeMs + 55 * dayMs);
     expect(renewMs).toBeLessThanOrEqual(madeMs + 60 * dayMs + hourMs);
@@ -40,7 +40,7 @@ describe('a certificate', () => {
     expect(decide({}, renewMs)).toMatchObject({ type: 'obtain' });
   });
 
-  it('is had anew for another host, by another authority, and where there is none', () => {
+  it('is requested when the hosts change, the issuer changes or the Secret is missing', () => {
     const cases = [
       { hosts: ['shop.example', 'b.example'] },
       { issuer: 'https://b.example' },
@@ -49,19 +49,19 @@ describe('a certificate', () => {
     expect(cases.map((each) => decide(each).type)).toEqual(['obtain', 'obtain', 'obtain']);
   });
 
-  it("stays until its renewal when nobody names its authority any more, and the cluster's own would sign", () => {
+  it('is retained until renewal when the issuer falls back to the cluster CA', () => {
     const own = { issuer: 'cluster x' };
     expect(decide(own)).toMatchObject({ type: 'good', signedBy: issuer });
     expect(decide(own, madeMs + 61 * dayMs).type).toBe('obtain');
   });
 
-  it("is never written where it is somebody else's", () => {
+  it('is never written to a Secret that Gantry does not manage', () => {
     const theirs = { ...secret, metadata: { name: 'cert' } };
     expect(decide({ secret: theirs }).type).toBe('theirs');
     expect(decide({ secret: { metadata: { name: 'cert' } } }).type).toBe('theirs');
   });
 
-  it('that could not be had waits, unless something else is wanted or the clock was set back', () => {
+  it('is not retried during backoff, unless the hosts change or the clock was set back', () => {
     const attempt: Attempt = {
       key: '',
       hosts,
@@ -76,26 +76,26 @@ describe('a certificate', () => {
     expect(at(madeMs + 1, { hosts: ['other.example'] })).toBe('obtain');
   });
 
-  it('is tried less and less often, and never sooner than the authority says', () => {
+  it('is retried with exponential backoff, and never sooner than the ACME server allows', () => {
     const minutes = [1, 2, 3, 4, 5, 9].map((failures) => pauseAfter(failures) / minuteMs);
     expect(minutes).toEqual([5, 20, 80, 320, 1280, 1440]);
     expect(pauseAfter(1, 7 * dayMs)).toBe(7 * dayMs);
   });
 
-  it('has its record beside it, whatever it is called', () => {
+  it('has an order record with a valid name in the same namespace, however long its own name is', () => {
     expect(attemptKey('default/cert')).toEqual({ namespace: 'default', name: 'cert.order' });
     expect(attemptKey(`default/${'c'.repeat(253)}`).name.length).toBeLessThanOrEqual(253);
   });
 });
 
-describe('what is wanted', () => {
+describe('the desired certificate', () => {
   const auto = (name: string, host: string, { namespace = 'one', secretName = 'cert' } = {}): Ingress => {
     const made = ingress(name, { [host]: 'web' }, { namespace, tls: [{ hosts: [host], secretName }] });
     made.metadata.annotations = { 'gantry.dev/certificate': 'auto' };
     return made;
   };
 
-  it('is one certificate for all that name the Secret', () => {
+  it('covers the hosts of all Ingresses that name the Secret', () => {
     const served = [auto('a', 'a.example'), auto('b', 'B.example')];
     expect(wantedCertificate('one/cert', served)).toMatchObject({ hosts: ['a.example', 'b.example'] });
     expect(wantedCertificate('one/other', served)).toBeUndefined();
@@ -104,13 +104,13 @@ describe('what is wanted', () => {
     ).toBeUndefined();
   });
 
-  it('is for the hosts of the rules where no others are named', () => {
+  it('covers the hosts of the rules if the TLS section lists none', () => {
     const plain = auto('a', 'a.example');
     plain.spec!.tls = [{ secretName: 'cert' }];
     expect(wantedCertificate('one/cert', [plain])?.hosts).toEqual(['a.example']);
   });
 
-  it('is nothing for a host of another namespace, or one that has its certificate in another Secret', () => {
+  it('excludes a host that belongs to another namespace or has a certificate in another Secret', () => {
     const first = auto('first', 'a.example');
     const taken = wantedCertificate('two/cert', [first, auto('late', 'a.example', { namespace: 'two' })]);
     expect(taken).toMatchObject({ hosts: [], problem: expect.stringContaining('Ingress one/first') });
@@ -120,11 +120,11 @@ describe('what is wanted', () => {
   });
 });
 
-describe('where certificates come from', () => {
+describe('the certificate issuer settings', () => {
   const directory = 'https://acme.example/directory';
   const read = (data?: Record<string, string>) => settingsIn(data && ({ data } as unknown as ConfigMap));
 
-  it('is the cluster itself until somebody says otherwise', () => {
+  it('default to the cluster CA unless ACME is configured', () => {
     expect(read()).toBeUndefined();
     expect(read({ directory, email: ' a@b.example\n' })).toMatchObject({
       directory,
@@ -143,12 +143,12 @@ describe('where certificates come from', () => {
     [{ directory, 'dns-program': '../../bin/sh' }, 'data.dns-program must be the file name'],
     [{ directory, challenge: 'tls-alpn-01' }, 'data.challenge must be'],
     [{ directory, emial: 'a@b.example' }, 'data.emial is not a known key'],
-  ])('%j is refused with its place', (data, problem) => {
+  ])('reject %j and name the invalid key', (data, problem) => {
     expect(read(data as Record<string, string>)).toMatchObject({ problem: expect.stringContaining(problem) });
   });
 });
 
-it('how several certificates stand is told with the worst first', () => {
+it('the status of several certificates lists the worst first', () => {
   const standings = ['until 2031-01-01', 'until 2027-03-24', 'waiting', 'failed'].map((short, index) => ({
     short,
     message: `m${index}`,
